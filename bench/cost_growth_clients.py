@@ -110,6 +110,13 @@ JOBS = [
     *of_commands("bus"),
     Job("raftkvctl", "check {directory}/saved"),
     Job("raftkvctl", "import {directory}/keys.json"),
+    Job("raftkvctl", "diff --prefix=text/ --source={directory}/keys.json"),
+    Job("raftkvctl", "diff --prefix=text/ --source-cluster=same"),
+    Job("raftkvctl", "import --prefix=text/ --source-cluster=same"),
+    Job("raftkvctl", "delete --prefix=text/0"),
+    Job("raftkvctl", "revert --prefix=text/ --source-cluster=same --to={old} --yes"),
+    Job("raftkvctl", "delete --prefix=tex"),
+    Job("raftkvctl", "revert --prefix=text/ --source={directory}/keys.json --yes"),
     Job("raftkvctl", "archive {directory}/archive", until="Saved a base"),
     Job("raftkvctl", "push {directory}/{kind} {kind}/ --yes --diff", "", FILES),
     Job("raftkvctl", "pull {kind}/ {directory}/pulled-{kind}", "", FILES),
@@ -184,6 +191,8 @@ class Site:
         if not isinstance(self.side, Raftkv):
             return
         (directory / "keys.json").write_text(json.dumps(self.side.control("list", "text/")))
+        (named := directory / ".config/raftkv/clusters/same").mkdir(parents=True)
+        (named / "client.conf").write_text(f"[Client]\nEndpoints={self.side.endpoints[0]}\n")
         for kind, mode in zip(FILES, (0o644, 0o600)):
             (directory / kind).mkdir()
             for number in range(self.size // 4):
@@ -211,6 +220,7 @@ class Site:
 
     def environment(self) -> dict[str, str]:
         options, variables = self.side.options, self.side.environment
+        variables["HOME"] = str(self.side.directory)  # for --source-cluster=
         variables["LD_LIBRARY_PATH"] = str(options.build / "src/library")
         variables["PYTHONPATH"] = str(HERE.parent / "python")
         variables["PYTHONPYCACHEPREFIX"] = str(options.directory / f"raftkv-bench-{os.getuid()}")

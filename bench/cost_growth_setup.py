@@ -58,6 +58,8 @@ STEPS = [
     Step("join {token}", machine="client"),
     Step("certificate renew", machine="client"),
     Step("leave --yes", machine="client"),
+    Step("join --cluster=named {token}", machine="client", before="invite --user=shop"),
+    Step("leave --cluster=named --yes", machine="client"),
     Step("invitation list"),
     Step("invitation revoke unused", before="invite unused"),
     Step("certificate list"),

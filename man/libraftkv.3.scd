@@ -111,6 +111,7 @@ followed by the addresses that *raftkvctl*(1) keeps current in _client.conf_ or 
 
 *raftkv_client_configure*() also takes the endpoints, the TLS directory and the user from the other files and variables in
 *raftkv-client.conf*(5). Without endpoints, it adds the address of the machine's only node.
+*raftkv_client_configure_cluster*() takes them from a named cluster instead, as *raftkvctl --cluster*= does.
 
 # TLS AND AUTHENTICATION
 
@@ -297,6 +298,11 @@ The client reads the records in all of these directories. If it can write to non
 is freed.
 
 # ENVIRONMENT
+
+_RAFTKV_CLUSTER_
+	The name of a cluster from *raftkvctl join --cluster*=, whose endpoints and TLS files are used if the program specifies
+	neither nodes nor a configuration file. The variables below then do not apply. *raftkv_client_new*() fails with *-ENOENT* for an
+	unknown name, and with *-EINVAL* for an empty name or invalid settings. See *raftkv-client.conf*(5).
 
 _RAFTKV_ENDPOINTS_
 	The nodes, as _HOST:PORT,HOST:PORT_, if the program specifies none. Default: see *ENDPOINTS*.

@@ -23,7 +23,7 @@ response are reported as the error _Unanswered_. _bench/report.h_ in the source 
 # OPTIONS
 
 *--endpoints*=_HOST:PORT_,...
-	Nodes to spread the clients over. Default: _$RAFTKV_ENDPOINTS_, or _127.0.0.1:4711_.
+	Nodes to spread the clients over. Default: those of _$RAFTKV_CLUSTER_, _$RAFTKV_ENDPOINTS_, or _127.0.0.1:4711_.
 
 *--leader*
 	Find the leader and send all requests to it.

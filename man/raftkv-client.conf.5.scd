@@ -12,6 +12,8 @@ _$XDG\_CONFIG\_HOME/raftkv/client.conf_, by default _~/.config/raftkv/client.con
 
 _$CREDENTIALS\_DIRECTORY/client.conf_, if that directory has a _ca.crt_
 
+_~/.config/raftkv/clusters/NAME/client.conf_, instead of these; see NAMED CLUSTERS
+
 # DESCRIPTION
 
 These files tell *raftkvctl*(1) where to connect, and as whom. All are optional. For each key, a later file of this list overrides
@@ -31,6 +33,18 @@ with status 2. A default file that the user may not read is skipped with a warni
 
 If _/etc/raftkv/client.conf_ has a [Node] section, it belongs
 to a node named _client_, and *raftkvctl* does not read it as its own.
+
+# NAMED CLUSTERS
+
+*raftkvctl join --cluster*=_NAME_ keeps a cluster's files in _~/.config/raftkv/clusters/NAME_. You can also create that directory
+and its _client.conf_ yourself. A name has 1 to 63 letters, digits and \_ - . and starts with a letter or a digit.
+
+*--cluster*=_NAME_ or _$RAFTKV\_CLUSTER_ selects such a cluster. The variable also applies to *libraftkv*(3), the Python package and
+*raftkv-bench*(1). All settings then come from that one file and its drop-ins, which must set _Endpoints_=. _TLS_= defaults to the
+cluster's directory if that has a _ca.crt_, and otherwise to _no_. The other files and variables do not apply.
+
+An unknown or empty name is an error. So is _$RAFTKV\_CLUSTER_ together with _$RAFTKV\_ENDPOINTS_, or with a file in
+_$RAFTKV\_CONFIG_.
 
 # [CLIENT] SECTION
 

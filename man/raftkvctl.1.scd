@@ -213,6 +213,9 @@ refusals, and what *--force* overrides.
 	and keeps the endpoints current. If root runs *join* on a member, and the token's user is not an administrator, *--directory*=
 	is required. With *--force* instead, root's own commands run as that user from then on.
 
+	With *--cluster*=_NAME_, a user's files go to _~/.config/raftkv/clusters/NAME_, beside those of other clusters. They apply only
+	to commands that select that name.
+
 	*--file*=_PATH_
 		Read the token from this file.
 
@@ -247,7 +250,7 @@ refusals, and what *--force* overrides.
 	the CA in _/etc/raftkv/authority.former-TIME_. *leave* can be repeated after an interruption.
 
 	On a machine without a node, *leave* deletes a user's key, certificate and _client.conf_, and stops their renewal. The user
-	stays in the cluster.
+	stays in the cluster. With *--cluster*=_NAME_, *leave* does that for the named cluster, and never touches a node.
 
 	With or without a node, *leave* revokes the user's certificate, so that no copy of it works. A cloned machine must not lock out
 	the original, so the certificate is revoked only if it was issued to this machine's host name and IP address. Behind NAT,
@@ -469,15 +472,23 @@ Put "--" before an argument that starts with "-", unless it is a number.
 		Leave out the keys that match this pattern. May be repeated.
 
 	*--from*=_POINT_
-		The old state. Required without *--source*=.
+		The old state. Required without *--source*= or *--source-cluster*=.
 
 	*--to*=_POINT_
 		The point of the new state. That state is read from the archive if *--source*= names one, and otherwise from the cluster's
 		history. The default is the cluster's current state. Comparing two points of an archive needs no node.
 
 	*--source*=_PATH_
-		Read the old state from a backup, or from the directory of an archive. For an archive, *--from*= defaults to the archive's
-		end. If the archive cannot restore a point, the command fails with _NotFound_, and names the nearest points that work.
+		Read the old state from a backup, the directory of an archive, or a JSON export, as *import* does. For an archive, *--from*=
+		defaults to the archive's end. If the archive cannot restore a point, the command fails with _NotFound_, and names the
+		nearest points that work.
+
+		A selected key that an export lacks counts as absent, so an export that was cut at a limit is refused. Beyond 32 MiB, the
+		selected keys of an export are sorted in *$TMPDIR* or /var/tmp, and may take half of the free space there.
+
+	*--source-cluster*=_NAME_
+		Read the old state from another cluster, which has a name as for *--cluster*=. It is read at one revision, by default its
+		latest; *--from*= selects another. The global options for connecting and logging in do not apply to that cluster.
 
 	*--keys-only*
 		Print only added, deleted or changed, a tab and the key.
@@ -525,10 +536,17 @@ Put "--" before an argument that starts with "-", unless it is a number.
 		Leave out the keys that match this pattern.
 
 	*--source*=_PATH_
-		Read the old state from a backup or an archive, as for *diff*.
+		Read the old state from a backup, an archive or a JSON export, as for *diff*.
+
+	*--source-cluster*=_NAME_
+		Make the keys equal to those of another cluster, as for *diff*. *--to*= is then a point in that cluster's history.
+
+		With this option, and with an export, keys that now have a lease are never changed, because they belong to running
+		programs. A missing key that has a lease in the source is written only with *--ttl*=. If a key has a lease on one side and
+		none on the other, it is skipped, and the exit status is 7.
 
 	*--to*=_POINT_
-		The state to return to. Required without *--source*=.
+		The state to return to. Required without *--source*= or *--source-cluster*=.
 
 	*--only-deleted*
 		Only restore keys that are missing.
@@ -546,7 +564,7 @@ Put "--" before an argument that starts with "-", unless it is a number.
 	*--yes*
 		Do not ask. Required unless standard input is a terminal.
 
-*import* _PATH_
+*import* [_PATH_]
 	Writes the keys in _PATH_ ("-" for standard input) and prints how many. The input is a raftkv backup, the directory of an
 	archive, a snapshot of etcd, or the output of
 	*raftkvctl list --output=json*, *etcdctl get -w json* or *consul kv export*; the format is detected automatically. Existing
@@ -567,10 +585,13 @@ Put "--" before an argument that starts with "-", unless it is a number.
 	If an error, SIGINT, SIGTERM or SIGHUP stops the import, the command fails and reports what it wrote and how to resume.
 
 	*--prefix*=_PREFIX_
-		Import only the keys that start with _PREFIX_. The input must be a backup or an archive.
+		Import only the keys that start with _PREFIX_.
+
+	*--source-cluster*=_NAME_
+		Instead of _PATH_, read the keys of another cluster, as for *diff*.
 
 	*--until*=_POINT_
-		Read an archive at this revision or time, instead of at its end.
+		Read an archive or another cluster at this revision or time, instead of at its latest.
 
 	*--keep-existing*
 		Write only keys that do not exist. This also needs the permission to read them.
@@ -970,7 +991,8 @@ Access control is off until the first role is created. After that, a request mus
 		Print _enabled_ or _disabled_.
 
 *whoami*
-	Shows which user you are authenticated as, your roles, and whether you are an administrator.
+	Shows which user you are authenticated as, your roles, and whether you are an administrator. For a named cluster, it also shows
+	the name.
 
 ## Locks and elections
 
@@ -1089,7 +1111,8 @@ These commands work only over TCP, except *elect --show*. Names form no hierarch
 *status*
 	Shows each member's role, state, term and revision, how many log entries it lags behind, and whether it responds. A second table
 	shows snapshot transfers in progress. In a pipe, the members are in the order of the cluster's member list, and a member's
-	alarms follow "yes:" in the column ANSWERS.
+	alarms follow "yes:" in the column ANSWERS. The name of a named cluster is in the first line on a terminal, in the column
+	CLUSTER in a pipe, and in _cluster_ in JSON.
 
 	On a terminal, the output begins with the cluster's health and its problems, which include alarms and members that do not
 	respond. The members follow, sorted by name and with their versions. If that table is wider than the terminal, each member
@@ -1602,6 +1625,11 @@ is an error. An option that would have no effect causes a warning, or an error i
 	The private key of that certificate. Like every key file, it must not be world-readable, unless it is on a read-only tmpfs, as
 	the secrets of a container are. Default: $RAFTKV_KEY_FILE.
 
+*--cluster*=_NAME_
+	Use the cluster that you have joined under this name; see NAMED CLUSTERS in *raftkv-client.conf*(5). Confirmations and
+	recommended commands then name it. *--endpoints*= may only choose among that cluster's endpoints. Cannot be used with
+	*--config*=, *--bus*=, *--directory*= or *--name*=. Default: $RAFTKV_CLUSTER, unless one of those four is given.
+
 *--config*=_FILE_
 	Read this file instead of the default ones of *raftkv-client.conf*(5), or no file for _none_. Default: $RAFTKV_CONFIG.
 
@@ -1695,8 +1723,11 @@ The child also drops some inherited settings:
 also refuses to run if a variable selects another node or another user's files. To proceed, name the target with *--name*= or, for
 *leave*, *--directory*=.
 
-Of these variables, *init* and *join* use only _$RAFTKV\_TLS_. If root has the _$HOME_ of another user, as under *sudo -E*, the
+Of these variables, *init* and *join* use only _$RAFTKV\_TLS_, and *join* of a user also _$RAFTKV\_CLUSTER_. If root has the _$HOME_ of another user, as under *sudo -E*, the
 certificate of _admin_ goes to root's own home, unless _$HOME/.config/raftkv_ exists.
+
+_RAFTKV_CLUSTER_
+	The default for *--cluster*=. It is an error if it is empty, or if _RAFTKV_ENDPOINTS_ or _RAFTKV_CONFIG_ also selects a cluster.
 
 _RAFTKV_ENDPOINTS_
 	The default for *--endpoints*=. Ignored with *--bus*=.

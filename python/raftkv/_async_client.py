@@ -33,12 +33,13 @@ class AsyncClient:
 
     def __init__(
         self, endpoints: Endpoints = None, *, config: Path = None, user: str | None = None,
-        password: str | None = None, timeout: float = TIMEOUT, wait_for_nodes: bool = False
+        password: str | None = None, timeout: float = TIMEOUT, wait_for_nodes: bool = False,
+        cluster: str | None = None
     ) -> None:
         # Importing asyncio takes a third of the package's start, which blocking programs should not pay.
         from ._loop_driver import LoopDriver
 
-        settings = Settings(endpoints, config, user, password, timeout, wait_for_nodes)
+        settings = Settings(endpoints, config, user, password, timeout, wait_for_nodes, cluster)
         self._drivers = Drivers(LoopDriver, settings)
         weakref.finalize(self, self._drivers.finalize)
 

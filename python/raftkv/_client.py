@@ -36,11 +36,12 @@ class Client:
 
     def __init__(
         self, endpoints: Endpoints = None, *, config: Path = None, user: str | None = None,
-        password: str | None = None, timeout: float = TIMEOUT, wait_for_nodes: bool = False
+        password: str | None = None, timeout: float = TIMEOUT, wait_for_nodes: bool = False,
+        cluster: str | None = None
     ) -> None:
         check_epoll()
         warn_about_uwsgi()
-        settings = Settings(endpoints, config, user, password, timeout, wait_for_nodes)
+        settings = Settings(endpoints, config, user, password, timeout, wait_for_nodes, cluster)
         self._drivers = Drivers(ThreadDriver, settings)
         self._getter = Getter(self._drivers)
         weakref.finalize(self, self._drivers.finalize)

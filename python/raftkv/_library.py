@@ -80,6 +80,7 @@ FUNCTIONS: dict[str, list[Any]] = {
     "raftkv_client_new_like": [c_int, POINTER(c_void_p), c_void_p],
     "raftkv_client_free": [c_void_p, c_void_p],
     "raftkv_client_configure": [c_int, c_void_p, c_char_p],
+    "raftkv_client_configure_cluster": [c_int, c_void_p, c_char_p],
     "raftkv_client_failure": [POINTER(Failure), c_void_p],
     "raftkv_client_set_timeout": [None, c_void_p, c_uint32],
     "raftkv_client_set_user": [None, c_void_p, c_char_p, c_char_p],

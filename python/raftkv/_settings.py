@@ -22,29 +22,48 @@ class Settings:
 
     def __init__(
         self, endpoints: Endpoints, config: Path, user: str | None, password: str | None, timeout: float,
-        wait_for_nodes: bool
+        wait_for_nodes: bool, cluster: str | None
     ) -> None:
         self.model, self.process_id = ctypes.c_void_p(), os.getpid()
         self.timeout_ms = milliseconds(timeout, "timeout", 0.001, TIMEOUT_MAX)
         self.waits_for_nodes = bool(wait_for_nodes)
         if (user is None) != (password is None):
             raise ValueError("user and password must be given together")
+        if cluster is not None and (endpoints is not None or config is not None):
+            raise ValueError("cluster cannot be used with endpoints or config")
         if endpoints is not None and not isinstance(endpoints, str):
             endpoints = ",".join(endpoints)
         path = None if config is None else os.fspath(config)
         given = {"endpoints": endpoints, "config": path, "user": user, "password": password}.items()
         addresses, file, *login = [None if text is None else c_string(text, name) for name, text in given]
+        if cluster is None:
+            self._create(addresses)
+            lib.raftkv_client_set_user(self.model, *login)
+            self._check(lib.raftkv_client_configure(self.model, file))
+        else:
+            self._create_for_cluster(c_string(cluster, "cluster"), login)
+        lib.raftkv_client_set_timeout(self.model, self.timeout_ms)
+        lib.raftkv_client_set_wait_for_nodes(self.model, self.waits_for_nodes)
+        lib.raftkv_client_set_fail_if_refused(self.model, True)
+
+    def _check(self, result: int) -> None:
+        if result != 0:
+            raise error_of(lib.raftkv_client_failure(self.model))
+
+    def _create(self, addresses: bytes | None) -> None:
         result = lib.raftkv_client_new(ctypes.byref(self.model), addresses)
+        if result in (-errno.EINVAL, -errno.ENOENT) and addresses is None and "RAFTKV_CLUSTER" in os.environ:
+            self._create_for_cluster(None, [None, None])  # raises an error that gives the reason
         if result == -errno.EINVAL:
             source = "endpoints" if addresses else "$RAFTKV_ENDPOINTS"
             raise ValueError(f"{source} must be a list of HOST:PORT, such as db1:4711,db2:4711")
         check_errno(result)
+
+    def _create_for_cluster(self, name: bytes | None, login: list[bytes | None]) -> None:
+        # The cluster's endpoints replace this one. It only keeps the library from reading the variables.
+        check_errno(lib.raftkv_client_new(ctypes.byref(self.model), b"cluster.invalid:4711"))
         lib.raftkv_client_set_user(self.model, *login)
-        if lib.raftkv_client_configure(self.model, file) != 0:
-            raise error_of(lib.raftkv_client_failure(self.model))
-        lib.raftkv_client_set_timeout(self.model, self.timeout_ms)
-        lib.raftkv_client_set_wait_for_nodes(self.model, self.waits_for_nodes)
-        lib.raftkv_client_set_fail_if_refused(self.model, True)
+        self._check(lib.raftkv_client_configure_cluster(self.model, name))
 
     def new_client(self) -> int | None:
         client = ctypes.c_void_p()

@@ -53,6 +53,7 @@ def _node(monkeypatch: pytest.MonkeyPatch, *options: str) -> Iterator[Client]:
                 pytest.fail("raftkvd --temporary has not started.")
             for name, value in {"ENDPOINTS": address, "CONFIG": "none", "TLS": "no", "USER": ""}.items():
                 monkeypatch.setenv(f"RAFTKV_{name}", value)
+            monkeypatch.delenv("RAFTKV_CLUSTER", raising=False)
             with Client() as client:
                 yield client
         finally:

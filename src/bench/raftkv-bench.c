@@ -4,9 +4,12 @@
 #include <stdlib.h>
 
 #include "base/address.h"
+#include "base/environment.h"
 #include "bench/options.h"
 #include "bench/raftkv_protocol.h"
 #include "bench/report.h"
+#include "cluster/saved_endpoints.h"
+#include "config/named_clusters.h"
 #include "library/raftkv.h"
 #include "raftkvctl/transport/transport.h"
 
@@ -82,13 +85,32 @@ static int remove_keys(const struct bench_options *options) {
     return r == 0 ? 0 : -1;
 }
 
+/* Reads the settings of the cluster that $RAFTKV_CLUSTER names, if any. False: an error, which is
+ * reported. */
+static bool load_named_cluster(struct named_cluster *cluster) {
+    struct failure failure;
+    const char *name;
+
+    if (named_cluster_of_environment(OWN_ENVIRONMENT, &name, &failure) == 0 &&
+        (!name || named_cluster_load(cluster, OWN_ENVIRONMENT, name, &failure) == 0))
+        return true;
+    fprintf(stderr, "raftkv-bench: %s\n", failure.message);
+    return false;
+}
+
 int main(int argc, char **argv) {
-    const char *variable = getenv("RAFTKV_ENDPOINTS");
+    _cleanup_(named_cluster_deinit) struct named_cluster cluster = {0};
+    const char *variable;
     struct bench_options options;
     int status, r;
 
+    if (!load_named_cluster(&cluster))
+        return 2;
+    variable = cluster.options.endpoints ?: getenv("RAFTKV_ENDPOINTS");
     r = bench_options_parse(&options, "raftkv-bench",
                             variable && *variable ? variable : DEFAULT_ENDPOINT, true, argc, argv);
+    if (r == 0 && endpoint_lists_overlap(cluster.options.endpoints, options.endpoints[0]))
+        setenv("RAFTKV_TLS", cluster.options.tls, true);
     if (r != 0)
         status = r < 0 ? 2 : 0;
     else if (options.leader && find_leader(&options) < 0)

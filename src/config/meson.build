@@ -3,6 +3,7 @@ lib_config = static_library(
   [
     'client_options.c',
     'local_nodes.c',
+    'named_clusters.c',
     'option_keys.c',
     'option_text.c',
     'option_values.c',

@@ -146,9 +146,12 @@ int raftkv_client_new(struct raftkv_client **ret, const char *endpoints) {
     struct raftkv_client *client = xcalloc(1, sizeof *client);
     int r = endpoints_init(client, endpoints);
 
+    if (r == 0 && !endpoints)
+        r = client_use_cluster_variable(client);
     if (r == 0)
         r = loop_init(&client->loop);
     if (r < 0) {
+        free(client->tls_directory);
         endpoints_deinit(client);
         free(client);
         return r;

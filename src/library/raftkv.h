@@ -114,8 +114,11 @@ struct raftkv_client;
  * connects only when it has a request. It uses the first node that responds, and fails over to the
  * others.
  *
- * Returns 0, -EINVAL if the list is empty or invalid, or another negative errno if no file
- * descriptor is available.
+ * If `endpoints` is NULL and the variable RAFTKV_CLUSTER is set, the client uses the endpoints and
+ * TLS files of the cluster with that name; see raftkv-client.conf(5).
+ *
+ * Returns 0, -EINVAL if the list or the named cluster's settings are empty or invalid, -ENOENT if
+ * no cluster has that name, or another negative errno if no file descriptor is available.
  */
 int raftkv_client_new(struct raftkv_client **ret, const char *endpoints) RAFTKV_USE_RESULT;
 /* Creates a client with the endpoints, the TLS files, the user and the other settings of `model`,
@@ -136,6 +139,11 @@ struct raftkv_client *raftkv_client_free(struct raftkv_client *client);
  * explains.
  */
 int raftkv_client_configure(struct raftkv_client *client, const char *file) RAFTKV_USE_RESULT;
+/* Like raftkv_client_configure(), for the cluster that raftkvctl selects with --cluster=NAME. Its
+ * endpoints replace the client's. If `name` is NULL, it is taken from RAFTKV_CLUSTER. After an
+ * error, the client is unchanged, so do not go on to use it. */
+int raftkv_client_configure_cluster(struct raftkv_client *client,
+                                    const char *name) RAFTKV_USE_RESULT;
 /* Sets the total time for a request, including retries on other nodes. The default is 20000 ms. */
 void raftkv_client_set_timeout(struct raftkv_client *client, uint32_t milliseconds);
 /*

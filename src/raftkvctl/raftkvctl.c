@@ -8,7 +8,8 @@
  *   backup, bulk, proxy, pull, singleton
  *   lock, rollout
  *   certificates
- *   compare, etcd, routing
+ *   compare
+ *   etcd, routing
  *   core
  *   dbus, grpc
  *   transport
@@ -34,10 +35,12 @@
 #include "raftkvctl/core/help.h"
 #include "raftkvctl/core/option_rules.h"
 #include "raftkvctl/core/point.h"
+#include "raftkvctl/output/cluster_name.h"
 #include "raftkvctl/output/safe_stream.h"
 #include "raftkvctl/output/secrets.h"
 #include "raftkvctl/output/suggestion.h"
 #include "raftkvctl/pull/unit_settings.h"
+#include "raftkvctl/routing/named_route.h"
 #include "raftkvctl/routing/routing.h"
 #include "tls/usable.h"
 #include "tls/user.h"
@@ -136,11 +139,13 @@ static bool needs_openssl(const struct arguments *arguments) {
 }
 
 /* Whether $HOME or $XDG_CONFIG_HOME selects other settings than the account's own. */
-static bool has_settings_of_other_home(void) {
+static bool has_settings_of_other_home(const struct arguments *arguments) {
     _cleanup_free_ char *home = home_directory((char *[]){NULL});
     _cleanup_free_ char *usual = xasprintf("%s/.config/raftkv/" CONFIG_CLIENT_FILE, home ?: "");
     _cleanup_free_ char *used = client_options_file_of_user(OWN_ENVIRONMENT);
 
+    if (arguments->cluster || arguments->source_cluster)
+        return strcmp(environment_value("HOME") ?: home ?: "", home ?: "") != 0;
     return used && strcmp(used, usual) != 0 &&
            (access(used, F_OK) == 0 || access(usual, F_OK) == 0);
 }
@@ -165,12 +170,25 @@ static void keep_route_in_suggestions(const struct arguments *arguments) {
     for (size_t i = 0; i < sizeof options / sizeof *options; i++)
         if (arguments->given[options[i].id])
             suggestion_keep_option(option_name(options[i].id), options[i].value);
-    for (size_t i = 0; i < sizeof variables / sizeof *variables; i++)
+    suggestion_keep_option(option_name(OPTION_CLUSTER), arguments->cluster);
+    /* These variables do not apply to a named cluster. */
+    for (size_t i = 0; !arguments->cluster && i < sizeof variables / sizeof *variables; i++)
         suggestion_keep_variable(variables[i]);
-    if (has_settings_of_other_home()) {
+    if (has_settings_of_other_home(arguments)) {
         suggestion_keep_variable("HOME");
         suggestion_keep_variable("XDG_CONFIG_HOME");
     }
+}
+
+static bool command_connects(const char *words) {
+    _cleanup_free_ char *copy = xstrdup(words);
+    char *rest = copy;
+    const struct command *command = command_find(commands, strsep(&rest, " ")), *action;
+
+    if (!command)
+        return false;
+    action = rest ? command_find_action(command, strsep(&rest, " ")) : NULL;
+    return !((action ?: command)->flags & COMMAND_LOCAL);
 }
 
 static int dispatch(struct invocation *invocation, struct arguments *arguments,
@@ -194,10 +212,17 @@ static int dispatch(struct invocation *invocation, struct arguments *arguments,
     if (status != 0)
         return status;
     invocation->output = output_standard(arguments->json);
+    status = named_route_select(arguments, &failure);
+    if (status != 0)
+        return fail_status(invocation,
+                           status == ERROR_UNAVAILABLE ? EXIT_STATUS_LOCAL : EXIT_STATUS_USAGE,
+                           "%s", failure.message);
+    cluster_name_set(arguments->cluster); /* for a password prompt */
     keep_route_in_suggestions(arguments);
     if (!(arguments->flags & COMMAND_LOCAL))
         take_local_authority(arguments);
     status = route_resolve(invocation, arguments, route);
+    cluster_name_set(route->cluster);
     if (status != 0)
         return status;
     if (!(arguments->flags & COMMAND_LOCAL))
@@ -249,6 +274,7 @@ int main(int argc, char **argv) {
     progress_init();
     enlarge_output_buffer();
     secrets_init(argv);
+    cluster_name_set_test(command_connects);
     raw_stderr = stderr;
     stderr = safe_stream_open(raw_stderr); /* glibc allows this assignment */
     atexit(restore_stderr);

@@ -1,5 +1,5 @@
 /*
- * import: writes the keys of an export (input/export.h), a backup or an archive, in transactions of
+ * import: writes the keys of a source (compare/key_source.h), in transactions of
  * many puts. Keys with a lease, such as those of locks, are skipped, because their leases are not
  * imported, and the keys would never expire.
  *
@@ -7,30 +7,28 @@
  * mode is written or deleted with its file, so a file never has the mode of another version. If an
  * export gives no mode, the key keeps the one that it has, as after a put.
  *
- * The input of --dry-run may be in any order, so it cannot be compared as in compare/comparison.c.
+ * An export is written in the order of its items, while it is read. The input of --dry-run may thus
+ * be in any order, so it cannot be compared as in compare/comparison.c.
  * That command sends each batch to the node, which compares it with the stored keys.
  */
 #include <errno.h>
-#include <fcntl.h>
 #include <inttypes.h>
 #include <string.h>
-#include <sys/stat.h>
 #include <unistd.h>
 
-#include "backup/backup_source.h"
 #include "raftkvctl/bulk/batch.h"
 #include "raftkvctl/bulk/bulk.h"
 #include "raftkvctl/bulk/interruption.h"
 #include "raftkvctl/bulk/lock_keys.h"
-#include "raftkvctl/compare/file_modes.h"
-#include "raftkvctl/core/point.h"
+#include "raftkvctl/compare/key_source.h"
 #include "raftkvctl/input/export.h"
 #include "raftkvctl/output/output_changes.h"
 
 struct import {
     struct invocation *invocation;
-    struct source source;
-    uint64_t size;    /* the size of the input; 0: not known */
+    struct key_source source;
+    const char *prefix;
+    uint64_t seen;    /* how many keys with the prefix this pass has read, including skipped ones */
     uint64_t total;   /* how many keys the validation of the input has counted */
     bool is_typed;    /* the input is a terminal */
     bool only_checks; /* this pass only validates the input */
@@ -38,8 +36,8 @@ struct import {
     uint64_t written; /* how many input keys are written or skipped so far */
     uint64_t batched; /* how many input keys the current batch covers */
     int status;       /* the exit status of a failed request */
-    /* If the input is an archive, the revision that is imported from it. Otherwise 0. */
-    uint64_t archived_revision;
+    /* If the input is an archive or a cluster, the revision that is imported. Otherwise 0. */
+    uint64_t source_revision;
     struct file_modes saved_modes; /* empty if the input is an export */
     uint64_t mode_keys;            /* how many items of an export only held a mode */
     struct batch *batch;
@@ -51,7 +49,8 @@ struct import {
 
 static void show_progress(const struct import *import) {
     if (import->only_checks)
-        progress_count("checking the input", import->source.offset, import->size, "bytes");
+        progress_count("checking the input", import->source.input.offset,
+                       (uint64_t)import->source.size, "bytes");
     else if (!import->is_typed)
         progress_count(import->changes.dry_run ? "comparing" : "importing",
                        import->written - import->skip, import->total, "keys");
@@ -65,11 +64,11 @@ static void note_progress(const struct import *import, uint64_t in_flight) {
     uint64_t written = import->changes.dry_run ? 0 : import->written;
     char unknown[80] = "", until[48] = "";
 
-    /* When importing an archive, the advice for resuming must name the revision with --until=.
+    /* For an archive or a cluster, the advice for resuming must name the revision with --until=.
      * Otherwise the resumed import could read a later revision with other keys, and --skip= would
      * skip the wrong ones. */
-    if (import->archived_revision > 0)
-        snprintf(until, sizeof until, "--until=%" PRIu64 " ", import->archived_revision);
+    if (import->source_revision > 0)
+        snprintf(until, sizeof until, "--until=%" PRIu64 " ", import->source_revision);
     if (in_flight > 0)
         snprintf(unknown, sizeof unknown, " the next %" PRIu64 " may have been,", in_flight);
     if (written > 0)
@@ -169,6 +168,9 @@ static int take_item(void *data, const struct export_item *item, struct failure 
     struct import *import = data;
     struct batch_item write = {.key = bytes_in(item->key), .value = bytes_in(item->value)};
 
+    if (*import->prefix && (compare_with_prefix(write.key, text_bytes(import->prefix)) != 0 ||
+                            ++import->seen <= import->skip))
+        return 0;
     if (import->only_checks) {
         import->total++;
         show_progress(import);
@@ -181,101 +183,99 @@ static int take_item(void *data, const struct export_item *item, struct failure 
     }
     if (item->has_mode)
         batch_item_set_mode(&write, item->mode);
-    return take_key(import, &write, item->leased);
+    return take_key(import, &write, item->lease != 0);
 }
 
+/* --skip counts only the keys with the prefix. Without a prefix, the reader can skip items unread,
+ * so that an invalid one can be passed over. */
 static int read_export(struct import *import, struct failure *failure) {
+    import->seen = 0;
     show_progress(import);
-    return export_read(&import->source, import->skip, take_item, import, failure);
+    return export_read(&import->source.input, *import->prefix ? 0 : import->skip, take_item, import,
+                       failure);
 }
 
-/* Imports the output of "export". If the input is a regular file, a first pass validates all of it
- * before any key is written. */
-static int import_export(struct import *import, off_t start, struct failure *failure) {
-    int fd = import->source.fd, r;
+/* If the export is a regular file, a first pass validates all of it before any key is written. */
+static int check_and_read_export(struct import *import, struct failure *failure) {
+    struct source *input = &import->source.input;
+    int fd = input->fd, r;
 
+    import->is_typed = isatty(fd) == 1;
+    import->only_checks = import->source.is_file;
     if (import->only_checks) {
         r = read_export(import, failure);
         if (r != 0)
             return r;
-        if (lseek(fd, start, SEEK_SET) < 0)
+        if (lseek(fd, import->source.start, SEEK_SET) < 0)
             return -errno;
         import->only_checks = false;
-        source_deinit(&import->source);
+        source_deinit(input);
         /* Read the input again without warnings, because the first pass has printed them. */
-        source_init(&import->source, fd, NULL);
+        source_init(input, fd, NULL);
     }
     return read_export(import, failure);
 }
 
-static void show_backup_progress(void *, const char *phase, uint64_t done, uint64_t total) {
-    progress_count(phase, done, total, "bytes");
+static void warn_of_missing_keys(const struct import *import) {
+    static const char *const no_keys[] = {
+        [KEY_SOURCE_BACKUP] = "The backup has no keys with this prefix.",
+        [KEY_SOURCE_ARCHIVE] = "The archive has no keys with this prefix at that point.",
+        [KEY_SOURCE_EXPORT] = "The export has no keys with this prefix.",
+        [KEY_SOURCE_CLUSTER] = "The source cluster has no keys with this prefix.",
+    };
+
+    if (import->seen == 0 && *import->prefix)
+        shortfall("%s", no_keys[import->source.kind]);
+    else if (import->seen < import->skip)
+        shortfall("--skip exceeds the number of keys in the input.");
 }
 
-static int import_keys(struct import *import, struct backup_keys *keys, struct failure *failure) {
-    const struct snapshot_record *record;
-    uint64_t visible = 0, not_counted;
-    int r;
+/* This function and import_stream() return an exit status. */
+static int import_export(struct import *import) {
+    struct failure failure = {0};
+    int r = check_and_read_export(import, &failure);
 
-    import->only_checks = false;
-    r = file_modes_read_saved(&import->saved_modes, keys, &record, failure);
-    /* Set the total for the progress line if it is known. It is unknown if the backup has
-     * tombstones (unfinished range deletes), because they hide some of the stored keys. */
-    not_counted = import->skip + file_modes_count(&import->saved_modes);
-    if (keys->tombstones_count == 0 && keys->stored > not_counted)
-        import->total = keys->stored - not_counted;
-    for (; r == 0; r = backup_keys_next(keys, &record, failure)) {
-        struct batch_item write = {.key = {record->key, record->key_size},
-                                   .value = {record->record.value, record->record.value_size}};
-
-        if (is_mode_of_other_key(write.key, keys->context->prefix) || ++visible <= import->skip)
-            continue;
-        batch_item_set_mode(&write, file_modes_find(&import->saved_modes, write.key));
-        r = take_key(import, &write, record->record.lease != 0);
-        if (r != 0)
-            return r;
-    }
-    if (r != ERROR_NOT_FOUND)
-        return r;
-    if (visible == 0 && keys->context->prefix.size > 0)
-        shortfall("%s", import->archived_revision > 0
-                            ? "The archive has no keys with this prefix at that point."
-                            : "The backup has no keys with this prefix.");
-    else if (visible < import->skip)
-        shortfall("--skip exceeds the number of keys in the input.");
+    notice_has_shortfall |= import->source.input.is_incomplete;
+    if (r != 0)
+        return import->status ?: fail_file(import->invocation, import->source.name, r, &failure);
+    if (*import->prefix)
+        warn_of_missing_keys(import);
     return 0;
 }
 
-/* Imports the archive in `directory`. If `directory` is NULL, imports the backup file that is open
- * in import->source. */
-static int import_backup(struct import *import, const char *directory, struct failure *failure) {
-    const struct arguments *arguments = import->invocation->arguments;
-    const struct backup_source_options options = {
-        .context.prefix = text_bytes(arguments->prefix ?: ""),
-        .context.with_file_modes = true,
-        .context.keys_only = true,
-        .context.warn = report_warning,
-        .context.progress = show_backup_progress,
-        .only_reads = true,
-        .until = arguments->until,
-    };
-    _cleanup_(backup_source_close) struct backup_source source = {0};
-    int r = directory
-                ? backup_source_open(&source, directory, &options, failure)
-                : backup_source_open_fd(&source, import->source.fd,
-                                        buffer_bytes(&import->source.buffer), &options, failure);
+/* Sets the total for the progress line if it is known. It is unknown for a cluster, and for a
+ * backup with tombstones (unfinished range deletes), because they hide some of the stored keys. */
+static void estimate_total(struct import *import, const struct backup_keys *keys) {
+    const uint64_t not_counted = import->skip + file_modes_count(&import->saved_modes);
 
-    if (r == 0 && source.kind == BACKUP_SOURCE_ARCHIVE) {
-        point_show_archived(arguments->until, source.point.position.time,
-                            source.point.position.revision);
-        import->archived_revision = source.point.position.revision;
+    if (keys->tombstones_count == 0 && keys->stored > not_counted)
+        import->total = keys->stored - not_counted;
+}
+
+static int import_stream(struct import *import) {
+    _cleanup_(key_stream_close) struct key_stream stream = {0};
+    int status = key_source_read(&import->source, &stream, &import->saved_modes, import->prefix,
+                                 import->invocation->arguments->until)
+                     ?: key_source_show_origin(&import->source, &stream, true);
+
+    if (status != 0)
+        return status;
+    import->source_revision = key_source_has_points(&import->source) ? stream.revision : 0;
+    estimate_total(import, &stream.source.keys);
+    for (; status == 0 && stream.item; status = key_stream_advance(&stream)) {
+        struct batch_item write = {.key = bytes_in(stream.item->key),
+                                   .value = bytes_in(stream.item->value)};
+
+        if (++import->seen <= import->skip)
+            continue;
+        batch_item_set_mode(&write, file_modes_find(&import->saved_modes, write.key));
+        if (take_key(import, &write, stream.item->lease != 0) != 0)
+            return import->status;
+        import->source.reader.has_written = import->invocation->has_written;
     }
-    if (r == 0)
-        r = backup_keys_verify(&source.keys, failure);
-    if (r != 0)
-        return r;
-    import->status = point_show_origin(import->invocation, &source, true);
-    return import->status != 0 ? -ECANCELED : import_keys(import, &source.keys, failure);
+    if (status == 0)
+        warn_of_missing_keys(import);
+    return status;
 }
 
 static void show_result(struct import *import) {
@@ -290,68 +290,40 @@ static void show_result(struct import *import) {
     notice_has_shortfall |= leased > 0 && !import->changes.dry_run;
 }
 
-static int import_from(struct import *import, const char *path, int fd) {
-    const struct arguments *arguments = import->invocation->arguments;
-    off_t start = lseek(fd, 0, SEEK_CUR);
-    struct failure failure = {0};
-    struct stat found = {0};
-    int r;
+static int import_all(struct import *import) {
+    int status =
+        import->source.kind == KEY_SOURCE_EXPORT ? import_export(import) : import_stream(import);
 
-    if (fstat(fd, &found) == 0 && S_ISREG(found.st_mode)) {
-        import->only_checks = true;
-        import->size = (uint64_t)found.st_size;
-    }
-    source_init(&import->source, fd, stderr);
-    show_progress(import);
-    if (S_ISDIR(found.st_mode) && fd != STDIN_FILENO)
-        r = import_backup(import, path, &failure);
-    else if (source_peek(&import->source) >= 0 &&
-             backup_source_matches(buffer_bytes(&import->source.buffer)))
-        r = import_backup(import, NULL, &failure);
-    else if (import->source.error)
-        r = -import->source.error;
-    else if (arguments->given[OPTION_UNTIL])
-        r = failure_set(&failure, ERROR_INVALID_ARGUMENT,
-                        "--until requires the directory of an archive, and the input is not one.");
-    else if (arguments->prefix)
-        r = failure_set(&failure, ERROR_INVALID_ARGUMENT,
-                        "--prefix requires a raftkv backup, and the input is not one.");
-    else
-        r = import_export(import, start, &failure);
-    if (r == 0)
-        r = finish_batch(import);
-    notice_has_shortfall |= import->source.is_incomplete;
-    source_deinit(&import->source);
-    if (r != 0)
-        return import->status ?: fail_file(import->invocation, path, r, &failure);
-    show_result(import);
-    return 0;
+    if (status == 0 && finish_batch(import) != 0)
+        status = import->status;
+    if (status == 0)
+        show_result(import);
+    return status;
 }
 
 int run_import(struct invocation *invocation, const struct arguments *arguments) {
     const char *path = arguments->positional[0];
-    bool is_standard = strcmp(path, "-") == 0;
-    int fd = is_standard ? STDIN_FILENO : open(path, O_RDONLY | O_CLOEXEC), status;
     struct import *import;
+    int status;
 
-    if (fd < 0)
-        return fail_local(invocation, "%s: %s", path, strerror(errno));
+    if (!path == !arguments->source_cluster)
+        return fail_usage(invocation, "import takes either a PATH or --source-cluster=NAME.");
     import = xcalloc(1, sizeof *import);
     import->invocation = invocation;
-    import->is_typed = isatty(fd) == 1;
+    import->prefix = arguments->prefix ?: "";
     import->batch = batch_new(invocation, arguments->keep_existing || arguments->dry_run);
     import->changes =
         (struct output_changes){.output = &invocation->output, .dry_run = arguments->dry_run};
     import->skip = import->written = arguments->skip;
     note_progress(import, 0);
     interruption_catch_signals("import");
-    status = import_from(import, is_standard ? "standard input" : path, fd);
+    status =
+        key_source_open(&import->source, invocation, path, arguments->until) ?: import_all(import);
     if (status != 0)
         invocation->failure.advice = xstrdup(interruption_text());
+    key_source_close(&import->source);
     batch_free(import->batch);
     file_modes_deinit(&import->saved_modes);
     free(import);
-    if (!is_standard)
-        close(fd);
     return status;
 }

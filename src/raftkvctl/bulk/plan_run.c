@@ -53,6 +53,7 @@ static int show_plan(struct plan_writer *writer) {
 static bool is_confirmed(const struct write_plan *plan, const char *heading) {
     struct output_changes examples = {.output = &(struct output){.file = stderr},
                                       .foreign = plan->foreign,
+                                      .keeps_leased = plan->keeps_leased,
                                       .pushes = plan->pushes};
     _cleanup_free_ char *counts = action_counts_describe(&plan->counts);
 
@@ -258,6 +259,7 @@ int plan_run(struct write_plan *plan, int status, const struct plan_options *opt
         .changes = {.output = &invocation->output,
                     .dry_run = arguments->dry_run,
                     .foreign = plan->foreign,
+                    .keeps_leased = plan->keeps_leased,
                     .pushes = plan->pushes},
     };
 

@@ -13,7 +13,8 @@
  * revision number, because a relative time, or the end of a growing archive, would mean a different
  * revision by the time the user runs it. */
 static char *describe_command(const struct write_plan *plan, const struct arguments *arguments) {
-    const char *path = arguments->source;
+    const char *path = arguments->source_cluster ?: arguments->source;
+    const char *option = arguments->source_cluster ? " --source-cluster=" : " --source=";
     _cleanup_free_ char *selection = selection_words(arguments);
     _cleanup_free_ char *source = path ? shell_word(path) : NULL;
     _cleanup_free_ char *head = NULL;
@@ -23,9 +24,18 @@ static char *describe_command(const struct write_plan *plan, const struct argume
         snprintf(to, sizeof to, " --to=%" PRIu64, plan->to_revision);
     if (arguments->revert_ttl_ms > 0)
         snprintf(ttl, sizeof ttl, " --ttl=%" PRIu64 "ms", arguments->revert_ttl_ms);
-    head = xasprintf("revert%s%s%s%s%s", source ? " --source=" : "", source ?: "", to, ttl,
+    head = xasprintf("revert%s%s%s%s%s", source ? option : "", source ?: "", to, ttl,
                      arguments->only_deleted ? " --only-deleted" : "");
     return suggestion(head, selection);
+}
+
+static char *describe_goal(const struct write_plan *plan, const struct arguments *arguments) {
+    if (arguments->source_cluster)
+        return xasprintf("To match cluster %s at revision %" PRIu64, arguments->source_cluster,
+                         plan->to_revision);
+    if (plan->keeps_leased)
+        return xstrdup("To match the export");
+    return xasprintf("Back to revision %" PRIu64, plan->to_revision);
 }
 
 /* The keys of a batch share one new lease. A put with a TTL of its own cannot be part of a larger
@@ -59,13 +69,14 @@ int run_revert(struct invocation *invocation, const struct arguments *arguments)
 
     if (wrong)
         return fail_usage(invocation, "%s", wrong);
-    if (!arguments->given[OPTION_TO_POINT] && !arguments->source)
-        return fail_usage(invocation, "revert requires --to=REVISION|TIME or --source=PATH.");
+    if (!arguments->given[OPTION_TO_POINT] && !arguments->source && !arguments->source_cluster)
+        return fail_usage(invocation, "revert requires --to=REVISION|TIME, --source=PATH or "
+                                      "--source-cluster=NAME.");
     status = plan_check_terminal(invocation);
     if (status != 0)
         return status;
     status = write_plan_make_revert(&plan, invocation);
-    heading = xasprintf("Back to revision %" PRIu64, plan.to_revision);
+    heading = describe_goal(&plan, arguments);
     finish = describe_command(&plan, arguments);
     status = plan_run(&plan, status,
                       &(struct plan_options){.heading = heading,
@@ -75,6 +86,8 @@ int run_revert(struct invocation *invocation, const struct arguments *arguments)
     fflush(invocation->output.file);
     if (plan.keys_of_locks > 0)
         notice("Keys of locks and elections are left alone: %" PRIu64 ".", plan.keys_of_locks);
+    if (plan.keys_with_lease > 0)
+        notice("Keys with a lease are left alone: %" PRIu64 ".", plan.keys_with_lease);
     if (plan.keys_needing_ttl > 0)
         warning("To bring back the keys whose lease has ended, give them a new time to live, as in "
                 "--ttl=1h.");

@@ -42,7 +42,7 @@ static int find_out_if_foreign(struct write_plan *plan, const struct key_stream 
     _cleanup_(response_free) Response *response = NULL;
     int status;
 
-    if (!before->path)
+    if (!before->path || plan->keeps_leased)
         return 0;
     body.stale = true;
     invocation_restart_timeout(plan->invocation);
@@ -84,6 +84,8 @@ static bool has_usable_lease(const struct planner *planner, const Raftkv__V1__Ke
 
     if (!old || old->lease == 0)
         return true;
+    if (planner->plan->keeps_leased)
+        return false;
     found = known_leases_find(&planner->leases, old->lease);
     return found && is_same_lease(planner, old, found);
 }
@@ -208,18 +210,29 @@ static void add_mode(const struct comparison *comparison, struct batch_item *ite
         batch_item_set_mode(item, mode);
 }
 
+/* Whether the plan leaves a key out because it has a lease wherever it exists, as the registration
+ * of a running program does. With --ttl=, a missing key is brought back nonetheless. */
+static bool is_only_leased(const struct write_plan *plan, const Raftkv__V1__KeyValue *old,
+                           const Raftkv__V1__KeyValue *current) {
+    if (!plan->keeps_leased || (old && old->lease == 0))
+        return false;
+    return current ? current->lease > 0 : plan->invocation->arguments->revert_ttl_ms == 0;
+}
+
 static int add_step(struct planner *planner, const Raftkv__V1__KeyValue *old,
                     const Raftkv__V1__KeyValue *current) {
     const ProtobufCBinaryData *key = old ? &old->key : &current->key;
     struct plan_step step = {.item = {.key = {key->data, key->len}, .deletes = !old}};
-    bool is_left_alone = planner->plan->pushes && current && current->lease > 0;
+    bool is_left_alone = planner->plan->keeps_leased && current && current->lease > 0;
     bool usable;
 
     if (current && planner->plan->invocation->arguments->only_deleted &&
         !is_marker_of_revert(step.item.key))
         return 0;
-    if (is_left_alone && !old)
+    if (is_only_leased(planner->plan, old, current)) {
+        planner->plan->keys_with_lease++;
         return 0;
+    }
     /* Deleting such a key would kill the holder, and restoring it would block all others. */
     if (!planner->plan->pushes && (is_key_of_lock(old) || is_key_of_lock(current))) {
         planner->plan->keys_of_locks++;
@@ -270,7 +283,7 @@ static const Raftkv__V1__KeyValue *keep_copy(struct planner *planner,
 
 static int add_difference(struct planner *planner, const Raftkv__V1__KeyValue *old,
                           const Raftkv__V1__KeyValue *current) {
-    const uint64_t lease = old ? old->lease : 0;
+    const uint64_t lease = old && !planner->plan->keeps_leased ? old->lease : 0;
 
     if (lease == 0 && planner->waiting_count == 0)
         return add_step(planner, old, current);
@@ -308,11 +321,12 @@ int write_plan_make_revert(struct write_plan *plan, struct invocation *invocatio
         .invocation = invocation,
         .to_revision = comparison.before.revision,
         .has_points =
-            !comparison.before.path || comparison.before.source.kind == BACKUP_SOURCE_ARCHIVE,
+            comparison.source.kind == KEY_SOURCE_NONE || key_source_has_points(&comparison.source),
+        .keeps_leased = comparison_is_of_copy(&comparison),
         .preview_revision = comparison.after.revision,
         .store = sorter_new(temporary_directory(), SORTER_MEMORY_DEFAULT),
     };
-    if (status == 0 && comparison.before.path && plan->has_points)
+    if (status == 0 && comparison.source.kind == KEY_SOURCE_ARCHIVE)
         status = point_confirm_archived(invocation, invocation->arguments->to_point,
                                         &comparison.before.source.point);
     if (status == 0)
@@ -329,6 +343,7 @@ int write_plan_make_push(struct write_plan *plan, struct invocation *invocation,
     *plan = (struct write_plan){
         .invocation = invocation,
         .pushes = true,
+        .keeps_leased = true,
         .preview_revision = comparison.after.revision,
         .store = sorter_new(temporary_directory(), SORTER_MEMORY_DEFAULT),
     };

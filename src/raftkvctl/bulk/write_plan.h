@@ -24,16 +24,18 @@ struct write_plan {
      * revision at which the keys were equal to the files. */
     uint64_t to_revision;
     /* Whether the revert's source has several revisions that --to= can select. This is true for the
-     * cluster's history and for an archive, and false for a backup. */
+     * history of a cluster and for an archive, and false for a backup or an export. */
     bool has_points;
-    bool foreign; /* the keys to restore come from another cluster */
-    /* The plan is for a push: the wanted keys come from files, and current keys with a lease are
-     * left alone. */
-    bool pushes;
+    bool foreign; /* the keys to restore come from a backup of another cluster */
+    bool pushes;  /* the plan is for a push, so the wanted keys come from files */
+    /* Current keys with a lease are left alone. They belong to programs that are running here, of
+     * which files, an export or another cluster know nothing. */
+    bool keeps_leased;
     uint64_t preview_revision;   /* the revision at which the current keys were read */
     uint64_t keys_without_lease; /* how many selected keys had no lease at `preview_revision` */
     uint64_t keys_needing_ttl;   /* how many skipped keys a revert with --ttl= would write */
     uint64_t keys_of_locks;      /* how many differ, and are left alone by a revert */
+    uint64_t keys_with_lease;    /* the same, for a revert with `keeps_leased` */
     struct action_counts counts;
     uint64_t steps;
     /* The number of writes and their total size, as arguments for batch_holds(). */

@@ -21,8 +21,9 @@
 #define OPTIONS_OF_NEW_NODE OPTION_ADDRESS, OPTION_PORT, OPTION_ETCD_PORT, OPTION_METRICS_PORT
 #define OPTIONS_LOGIN OPTION_USER, OPTION_PASSWORD_FILE
 #define OPTIONS_TLS OPTION_CACERT, OPTION_CERT, OPTION_KEY
-#define OPTIONS_CONNECTION \
+#define OPTIONS_OF_SETTINGS \
     OPTION_ENDPOINTS, OPTION_BUS, OPTION_NODE, OPTION_CONFIG, OPTIONS_LOGIN, OPTIONS_TLS
+#define OPTIONS_CONNECTION OPTION_CLUSTER, OPTIONS_OF_SETTINGS
 
 #define HOLDS_LOCK (COMMAND_ANY_MEMBER | COMMAND_KEEPS_RUNNING | COMMAND_NEEDS_TCP)
 #define ON_TLS_FILES .flags = COMMAND_LOCAL | COMMAND_TLS_FILES, .refused = OPTIONS(OPTIONS_TLS)
@@ -74,25 +75,28 @@ const struct command commands[] = {
      "Data from before a removal, recovery or restore is set aside. That needs --force if the "
      "node's old cluster still works, or is unrelated.\n\n"
      "For a user, it writes a key, a certificate and client.conf to ~/.config/raftkv or "
-     "--directory.",
+     "--directory. With --cluster=NAME, they go to ~/.config/raftkv/clusters/NAME, beside those of "
+     "other clusters, and other commands select that cluster with the same option.",
      OPTIONS(OPTIONS_OF_NEW_NODE, OPTION_FILE, OPTION_DIRECTORY, OPTION_FORCE), 0, 1, run_join,
      GROUP_SETUP,
      .examples = "raftkvctl join  # then paste the token\n"
                  "raftkvctl join --file=db-2.token --address=192.0.2.12 --etcd-port=2379\n"
-                 "raftkvctl join --file=shop.token --directory=/etc/shop/raftkv",
-     .flags = COMMAND_LOCAL, .refused = OPTIONS(OPTIONS_CONNECTION)},
+                 "raftkvctl join --file=shop.token --directory=/etc/shop/raftkv\n"
+                 "raftkvctl join --cluster=staging",
+     .flags = COMMAND_LOCAL | COMMAND_NAMES_CLUSTER, .refused = OPTIONS(OPTIONS_OF_SETTINGS)},
     {"leave", "", "Undo init or join on this machine",
      "Asks for confirmation, removes this machine's node from its cluster, and disables its units. "
      "It then deletes the node's data, daily backups, configuration and key, the copy of the CA, "
      "and your certificate for that cluster. Run it as root, also after \"member remove\". The last member, "
      "or one that cannot reach its cluster, needs --force.\n\n"
-     "Without a node, or with only --directory, it deletes a user's key and certificate.",
+     "Without a node, or with only --directory or --cluster, it deletes a user's key and "
+     "certificate.",
      OPTIONS(OPTION_NODE_NAME, OPTION_DIRECTORY, OPTION_YES, OPTION_FORCE), 0, 0, run_leave,
      GROUP_SETUP,
      .examples = "raftkvctl leave\n"
                  "raftkvctl leave --directory=/etc/shop/raftkv --yes",
      .flags = COMMAND_LOCAL | COMMAND_OWN_FILES,
-     .refused = OPTIONS(OPTIONS_CONNECTION, OPTION_TIMEOUT)},
+     .refused = OPTIONS(OPTIONS_OF_SETTINGS, OPTION_TIMEOUT)},
     {"recover", "", "Go on after the loss of a majority",
      "Makes this machine's node the only member of a new cluster, and prints a join command for "
      "each other member. Run it as root on a survivor, and only if a majority of the voters is "
@@ -243,42 +247,51 @@ const struct command commands[] = {
     {"diff", "[KEY]", "Show how keys have changed",
      "Compares KEY, or the keys selected by --prefix, --match and --exclude, between two points. A "
      "point is a revision or a time, and --to defaults to now. Text values are shown as a unified "
-     "diff. With --source, the old keys come from a backup or an archive. An archive is read at "
-     "--from, and also at --to if that is given. The exit status is 6 if there are differences.",
+     "diff. With --source, the old keys come from a backup, an archive or a JSON export, and with "
+     "--source-cluster from another cluster. An archive or that cluster is read at --from, and an "
+     "archive also at --to if that is given. The exit status is 6 if there are differences.",
      OPTIONS(OPTION_PREFIX, OPTION_MATCH, OPTION_EXCLUDE, OPTION_FROM_POINT, OPTION_TO_POINT,
-             OPTION_SOURCE, OPTION_KEYS_ONLY),
+             OPTION_SOURCE, OPTION_SOURCE_CLUSTER, OPTION_KEYS_ONLY),
      0, 1, run_diff, GROUP_KEYS,
      .examples = "raftkvctl diff --prefix=app/ --from='10 min ago'\n"
                  "raftkvctl diff app/colour --from=1000 --to=2000\n"
-                 "raftkvctl diff --prefix=app/ --source=saved.raftkv --keys-only",
+                 "raftkvctl diff --prefix=app/ --source=saved.raftkv --keys-only\n"
+                 "raftkvctl diff --prefix=app/ --cluster=production --source-cluster=staging",
      .flags = COMMAND_ANY_MEMBER},
     {"revert", "[KEY]", "Bring keys back as they were",
      "Restores, overwrites and deletes KEY, or the keys selected by --prefix, --match and "
      "--exclude, so that they are as at --to, which is a revision or a time. With --source, the "
-     "old keys come from a backup or an archive. Shows a summary and asks before it writes, and "
-     "prints how to undo the result.\n\n"
+     "old keys come from a backup, an archive or a JSON export. Shows a summary and asks before it "
+     "writes, and prints how to undo the result.\n\n"
+     "With --source-cluster, the keys become as they are in that other cluster, which promotes a "
+     "prefix from staging to production. Keys with a lease are then left alone, and also with an "
+     "export.\n\n"
      "Keys that are written after the summary are skipped and named; the exit status is then 7. So "
      "are keys whose lease has ended, unless --ttl is given. Up to 500 keys and about 4 MiB are "
      "written atomically. An interrupted revert can be repeated.",
      OPTIONS(OPTION_PREFIX, OPTION_MATCH, OPTION_EXCLUDE, OPTION_TO_POINT, OPTION_SOURCE,
-             OPTION_ONLY_DELETED, OPTION_REVERT_TTL, OPTION_DRY_RUN, OPTION_YES),
+             OPTION_SOURCE_CLUSTER, OPTION_ONLY_DELETED, OPTION_REVERT_TTL, OPTION_DRY_RUN, OPTION_YES),
      0, 1, run_revert, GROUP_KEYS,
      .examples = "raftkvctl revert --prefix=app/ --to='10 min ago'\n"
                  "raftkvctl revert app/colour --to=1000 --yes\n"
-                 "raftkvctl revert --prefix=app/ --source=saved.raftkv --only-deleted --dry-run",
+                 "raftkvctl revert --prefix=app/ --source=saved.raftkv --only-deleted --dry-run\n"
+                 "raftkvctl revert --prefix=app/ --cluster=production --source-cluster=staging",
      .flags = COMMAND_ANY_MEMBER},
-    {"import", "PATH", "Import keys from a backup, an archive or a JSON file",
+    {"import", "[PATH]", "Import keys from a backup, a JSON file or a cluster",
      "Writes the keys in PATH (\"-\" for standard input), which is a raftkv backup, the directory "
      "of an archive, or the output of \"raftkvctl list --output=json\", \"etcdctl get -w json\" "
-     "or \"consul kv export\". --prefix selects keys from a backup or an archive. Existing keys "
+     "or \"consul kv export\". With --source-cluster, the keys come from another cluster "
+     "instead. --prefix selects some of the keys. No key is deleted; revert does that. Existing keys "
      "are overwritten unless you pass --keep-existing, and keys that have a "
      "lease in the input are skipped. A backup or a regular file is validated before anything is "
      "written. An import that stops early reports what it wrote and how to resume with --skip.",
-     OPTIONS(OPTION_PREFIX, OPTION_UNTIL, OPTION_KEEP_EXISTING, OPTION_DRY_RUN, OPTION_SKIP),
-     1, 1, run_import, GROUP_KEYS,
+     OPTIONS(OPTION_PREFIX, OPTION_UNTIL, OPTION_KEEP_EXISTING, OPTION_DRY_RUN, OPTION_SKIP,
+             OPTION_SOURCE_CLUSTER),
+     0, 1, run_import, GROUP_KEYS,
      .examples = "raftkvctl import keys.json\n"
                  "raftkvctl import saved.raftkv --prefix=app/\n"
-                 "raftkvctl import /var/backups/shop.archive --until=yesterday --keep-existing",
+                 "raftkvctl import /var/backups/shop.archive --until=yesterday --keep-existing\n"
+                 "raftkvctl import --cluster=staging --source-cluster=production --prefix=app/",
      .flags = COMMAND_ANY_MEMBER},
     {"compact", "REVISION|TIME", "Discard the history before a revision",
      "Discards old versions on all members. REVISION itself can still be read and watched from. "
@@ -395,7 +408,8 @@ const struct command commands[] = {
      "Prints \"enabled\" if roles exist and are enforced, and otherwise \"disabled\".",
      NULL, 0, 0, run_auth_status, GROUP_ACCESS, .examples = "raftkvctl auth status"},
     {"whoami", "", "Show the current user and roles",
-     "Shows which user you are authenticated as, your roles, and whether you are an administrator.",
+     "Shows which user you are authenticated as, your roles, and whether you are an administrator. "
+     "It also shows the name of a cluster that --cluster or $RAFTKV_CLUSTER selects.",
      NULL, 0, 0, run_exchange, GROUP_ACCESS,
      .examples = "raftkvctl whoami\n"
                  "raftkvctl --user=alice whoami"},
@@ -646,7 +660,7 @@ const struct command commands[] = {
                  "raftkvctl backup-etcd https://etcd1.example:2379 etcd.raftkv --cacert=ca.crt",
      .flags = COMMAND_LOCAL | COMMAND_RARE,
      .ignored = OPTIONS(OPTION_ENDPOINTS, OPTION_BUS, OPTION_NODE, OPTION_CONFIG, OPTION_USER,
- OPTION_PASSWORD_FILE)},
+                        OPTION_PASSWORD_FILE, OPTION_CLUSTER)},
     {"verify", "", "Compare the data of all members",
      "Compares the keys, users and roles of all members at one revision while they serve. A member "
      "that differs gets the alarm data-differs, and one that agrees loses it. The exit status is 6 "

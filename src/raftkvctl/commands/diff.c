@@ -6,14 +6,16 @@
 
 int run_diff(struct invocation *invocation, const struct arguments *arguments) {
     _cleanup_(comparison_close) struct comparison comparison = {0};
-    struct output_changes changes = {.output = &invocation->output};
+    struct output_changes changes = {.output = &invocation->output,
+                                     .source_cluster = arguments->source_cluster};
     const char *wrong = selection_check(arguments);
     FILE *file = invocation->output.file;
     bool differs = false;
     int status;
 
-    if (!wrong && !arguments->given[OPTION_FROM_POINT] && !arguments->source)
-        wrong = "diff requires --from=REVISION|TIME or --source=PATH.";
+    if (!wrong && !arguments->given[OPTION_FROM_POINT] && !arguments->source &&
+        !arguments->source_cluster)
+        wrong = "diff requires --from=REVISION|TIME, --source=PATH or --source-cluster=NAME.";
     if (wrong)
         return fail_usage(invocation, "%s", wrong);
     status = comparison_open(&comparison, invocation, arguments->from_point, arguments->to_point);

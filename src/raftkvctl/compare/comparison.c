@@ -1,6 +1,6 @@
 /*
  * To find differences, this file merges two sorted streams of keys: the cluster's, and those of an
- * earlier revision or of a backup.
+ * earlier revision or of another source.
  */
 #include "raftkvctl/compare/comparison.h"
 
@@ -13,6 +13,14 @@ static int compare_fields(ProtobufCBinaryData a, ProtobufCBinaryData b) {
     return bytes_compare((struct bytes){a.data, a.len}, (struct bytes){b.data, b.len});
 }
 
+/* If an export gives no mode, the key keeps the one that it has, as after a put. */
+static void keep_mode(struct comparison *comparison, struct bytes key) {
+    const unsigned mode = file_modes_find(&comparison->new_modes, key);
+
+    if (mode != 0)
+        file_modes_add(&comparison->old_modes, key, mode);
+}
+
 /* Selects the lower of the two current keys, on the sides that have it. */
 static void select_key(struct comparison *comparison) {
     const KeyValue *before = comparison->before.item, *after = comparison->after.item;
@@ -22,6 +30,8 @@ static void select_key(struct comparison *comparison) {
     comparison->new_item = order >= 0 ? after : NULL;
     if (comparison->new_item && comparison->new_item->lease == 0)
         comparison->new_without_lease++;
+    if (comparison->old_item && comparison->before.lacks_mode)
+        keep_mode(comparison, bytes_in(comparison->old_item->key));
 }
 
 static bool has_same_mode(const struct comparison *comparison, struct bytes key) {
@@ -52,60 +62,43 @@ int comparison_next(struct comparison *comparison) {
     return 0;
 }
 
-/* Opens one side in the cluster. The modes are read after the first keys, so that a mode of the
- * latest state is never older than its key. */
 static int open_in_cluster(struct key_stream *stream, struct file_modes *modes,
                            struct invocation *invocation, struct point point) {
-    const struct bytes start = selection_prefix(invocation->arguments);
-    const struct file_keys keys = selection_key(invocation->arguments)
-                                      ? file_keys_between(start, start)
-                                      : (struct file_keys){.prefix = start};
-    struct failure failure = {0};
-    int r, status = key_stream_open_cluster(stream, invocation, point);
-
-    if (status != 0)
-        return status;
-    invocation_restart_timeout(invocation);
-    r = file_modes_read(modes, invocation, keys, stream->is_latest ? 0 : stream->revision,
-                        &failure);
-    return r != 0 ? fail_call(invocation, r, NULL, &failure) : 0;
+    return key_stream_open_cluster(stream, invocation, point)
+               ?: key_stream_read_modes(stream, modes);
 }
 
-/* Opens one side in the backup or archive of --source=. */
-static int open_in_source(struct key_stream *stream, struct file_modes *modes,
-                          struct invocation *invocation, struct point point) {
-    const struct snapshot_record *first;
-    struct failure failure = {0};
-    int r,
-        status = key_stream_open_source(stream, invocation, invocation->arguments->source, point);
+static int open_with_source(struct comparison *comparison, struct invocation *invocation,
+                            struct point from, struct point to) {
+    struct key_source *source = &comparison->source;
+    int status = key_source_open(source, invocation, invocation->arguments->source, from);
+    const bool within_archive = source->kind == KEY_SOURCE_ARCHIVE && !point_is_empty(to);
 
+    if (status == 0)
+        status = key_source_read(source, &comparison->before, &comparison->old_modes, NULL, from);
+    if (status == 0)
+        status = key_source_show_origin(source, &comparison->before, !within_archive);
     if (status != 0)
         return status;
-    r = file_modes_read_saved(modes, &stream->source.keys, &first, &failure);
-    if (r != 0 && r != ERROR_NOT_FOUND)
-        return fail_file(invocation, stream->path, r, &failure);
-    backup_keys_rewind(&stream->source.keys);
-    return key_stream_advance(stream);
+    return within_archive
+               ? key_source_read(source, &comparison->after, &comparison->new_modes, NULL, to)
+               : open_in_cluster(&comparison->after, &comparison->new_modes, invocation, to);
 }
 
 int comparison_open(struct comparison *comparison, struct invocation *invocation, struct point from,
                     struct point to) {
-    const char *source = invocation->arguments->source;
-    int status =
-        source ? open_in_source(&comparison->before, &comparison->old_modes, invocation, from)
-               : open_in_cluster(&comparison->before, &comparison->old_modes, invocation, from);
-    bool within_archive =
-        comparison->before.source.kind == BACKUP_SOURCE_ARCHIVE && !point_is_empty(to);
+    const struct arguments *arguments = invocation->arguments;
+    int status;
 
-    if (status == 0 && source)
-        status = point_show_origin(invocation, &comparison->before.source, !within_archive);
+    if (arguments->source || arguments->source_cluster)
+        status = open_with_source(comparison, invocation, from, to);
+    else
+        status = open_in_cluster(&comparison->before, &comparison->old_modes, invocation, from)
+                     ?: open_in_cluster(&comparison->after, &comparison->new_modes, invocation, to);
     if (status != 0)
         return status;
-    status = within_archive
-                 ? open_in_source(&comparison->after, &comparison->new_modes, invocation, to)
-                 : open_in_cluster(&comparison->after, &comparison->new_modes, invocation, to);
-    if (status != 0)
-        return status;
+    if (!comparison->before.item && comparison->after.item && comparison_is_of_copy(comparison))
+        warning("The source has none of the selected keys.");
     if (!comparison->before.item && !comparison->after.item)
         warning("%s", selection_explain_empty(invocation->arguments));
     return comparison_next(comparison);
@@ -125,6 +118,7 @@ int comparison_open_sorted(struct comparison *comparison, struct invocation *inv
 void comparison_close(struct comparison *comparison) {
     key_stream_close(&comparison->before);
     key_stream_close(&comparison->after);
+    key_source_close(&comparison->source);
     file_modes_deinit(&comparison->old_modes);
     file_modes_deinit(&comparison->new_modes);
 }

@@ -9,6 +9,23 @@
 #include "raftkvctl/compare/selection.h"
 #include "raftkvctl/core/point.h"
 
+static struct bytes prefix_of(const struct key_stream *stream) {
+    return stream->prefix ? text_bytes(stream->prefix)
+                          : selection_prefix(stream->invocation->arguments);
+}
+
+static bool is_for_one_key(const struct key_stream *stream) {
+    return !stream->prefix && selection_key(stream->invocation->arguments);
+}
+
+static bool wants_item(const struct key_stream *stream) {
+    const struct bytes key = bytes_in(stream->item->key);
+
+    if (stream->prefix)
+        return !is_mode_of_other_key(key, prefix_of(stream));
+    return stream->names_only || selection_contains(stream->invocation->arguments, key);
+}
+
 /* ---- the cluster ---- */
 
 static bool is_get(const Response *page) {
@@ -26,8 +43,7 @@ static const Raftkv__V1__KeyValue *item_of_get(const Raftkv__V1__TransactionResp
  * the range around it. The get is wrapped in a transaction, whose response has a revision even if
  * the key is missing. */
 static int call_for_page(struct key_stream *stream, Response **ret, struct failure *failure) {
-    const struct arguments *arguments = stream->invocation->arguments;
-    struct bytes prefix = selection_prefix(arguments);
+    struct bytes prefix = prefix_of(stream);
     Raftkv__V1__ListRequest list = RAFTKV__V1__LIST_REQUEST__INIT;
     Raftkv__V1__GetRequest get = RAFTKV__V1__GET_REQUEST__INIT;
     Raftkv__V1__TransactionRequest transaction = RAFTKV__V1__TRANSACTION_REQUEST__INIT;
@@ -40,7 +56,7 @@ static int call_for_page(struct key_stream *stream, Response **ret, struct failu
     list.limit = LIST_ITEMS_MAX;
     if (stream->page)
         list.continuation = stream->page->list->continuation;
-    if (!selection_key(arguments))
+    if (!is_for_one_key(stream))
         return invocation_try(stream->invocation, REQUEST_OF(LIST, list, &list), ret, failure);
     operation.body_case = RAFTKV__V1__TRANSACTION_OPERATION__BODY_GET;
     operation.get = &get;
@@ -130,16 +146,34 @@ int key_stream_open_names(struct key_stream *stream, struct invocation *invocati
     return start_in_cluster(stream);
 }
 
+int key_stream_read_modes(const struct key_stream *stream, struct file_modes *modes) {
+    const struct bytes start = prefix_of(stream);
+    const struct file_keys keys = is_for_one_key(stream) ? file_keys_between(start, start)
+                                                         : (struct file_keys){.prefix = start};
+    struct failure failure = {0};
+    int r;
+
+    invocation_restart_timeout(stream->invocation);
+    r = file_modes_read(modes, stream->invocation, keys, stream->is_latest ? 0 : stream->revision,
+                        &failure);
+    return r != 0 ? fail_call(stream->invocation, r, NULL, &failure) : 0;
+}
+
+int key_stream_start_pinned(struct key_stream *stream, struct file_modes *modes,
+                            struct point point) {
+    return point_resolve(stream->invocation, point, &stream->page_revision)
+               ?: start_in_cluster(stream)
+               ?: key_stream_read_modes(stream, modes);
+}
+
 /* ---- a backup or an archive ---- */
 
-static int advance_in_source(struct key_stream *stream) {
-    const struct snapshot_record *next;
-    struct failure failure = {0};
-    int r = backup_keys_next(&stream->source.keys, &next, &failure);
-
+/* Makes `next` the current item. `r` is the result of reading it. */
+static int take_record(struct key_stream *stream, int r, const struct snapshot_record *next,
+                       const struct failure *failure) {
     stream->item = NULL;
     if (r != 0)
-        return r == ERROR_NOT_FOUND ? 0 : fail_file(stream->invocation, stream->path, r, &failure);
+        return r == ERROR_NOT_FOUND ? 0 : fail_file(stream->invocation, stream->path, r, failure);
     stream->record.key = bytes_field(next->key, next->key_size);
     stream->record.value = bytes_field(next->record.value, next->record.value_size);
     stream->record.create_revision = next->record.create_revision;
@@ -148,6 +182,14 @@ static int advance_in_source(struct key_stream *stream) {
     stream->record.lease = next->record.lease;
     stream->item = &stream->record;
     return 0;
+}
+
+static int advance_in_source(struct key_stream *stream) {
+    const struct snapshot_record *next = NULL;
+    struct failure failure = {0};
+    int r = backup_keys_next(&stream->source.keys, &next, &failure);
+
+    return take_record(stream, r, next, &failure);
 }
 
 static void show_progress(void *data, const char *phase, uint64_t done, uint64_t total) {
@@ -182,7 +224,8 @@ static int read_leases_and_verify(struct key_stream *stream, struct failure *fai
     const size_t size = sizeof(struct lease_identity);
     int r;
 
-    stream->source.keys.shared = take_lease;
+    /* Only a comparison needs the leases. */
+    stream->source.keys.shared = stream->prefix ? NULL : take_lease;
     stream->source.keys.data = stream;
     r = backup_keys_verify(&stream->source.keys, failure);
     if (stream->leases.size > 0)
@@ -199,10 +242,10 @@ const struct lease_identity *key_stream_find_lease(const struct key_stream *stre
                    compare_leases);
 }
 
-int key_stream_open_source(struct key_stream *stream, struct invocation *invocation,
-                           const char *path, struct point point) {
+int key_stream_start_backup(struct key_stream *stream, struct file_modes *modes,
+                            const struct source *input, struct point point) {
     const struct backup_source_options options = {
-        .context = {.prefix = selection_prefix(invocation->arguments),
+        .context = {.prefix = prefix_of(stream),
                     .with_file_modes = true,
                     .keys_only = true,
                     .warn = report_warning,
@@ -212,11 +255,11 @@ int key_stream_open_source(struct key_stream *stream, struct invocation *invocat
         .until = point,
     };
     struct failure failure = {0};
-    int r;
+    const struct snapshot_record *first = NULL;
+    int status, r = input ? backup_source_open_fd(&stream->source, input->fd,
+                                                  buffer_bytes(&input->buffer), &options, &failure)
+                          : backup_source_open(&stream->source, stream->path, &options, &failure);
 
-    *stream = (struct key_stream){
-        .invocation = invocation, .path = path, .record = RAFTKV__V1__KEY_VALUE__INIT};
-    r = backup_source_open(&stream->source, path, &options, &failure);
     if (r == 0)
         r = read_leases_and_verify(stream, &failure);
     if (r != 0)
@@ -225,7 +268,39 @@ int key_stream_open_source(struct key_stream *stream, struct invocation *invocat
         point_show_archived(point, stream->source.point.position.time,
                             stream->source.point.position.revision);
     stream->revision = stream->source.keys.summary.header.snapshot.index;
+    r = file_modes_read_saved(modes, &stream->source.keys, &first, &failure);
+    status = take_record(stream, r, first, &failure);
+    return status == 0 && stream->item && !wants_item(stream) ? key_stream_advance(stream) : status;
+}
+
+/* ---- an export ---- */
+
+static int advance_in_export(struct key_stream *stream) {
+    struct failure failure = {0};
+    struct export_item item;
+    int r = sorted_export_next(stream->export, &item, &failure);
+
+    stream->item = NULL;
+    if (r != 0)
+        return r == ERROR_NOT_FOUND ? 0 : fail_result(stream->invocation, r, &failure);
+    stream->record.key = item.key;
+    stream->record.value = item.value;
+    stream->record.lease = item.lease;
+    stream->item = &stream->record;
+    stream->lacks_mode = !item.has_mode;
+    if (item.mode != 0)
+        file_modes_add(stream->export_modes, bytes_in(item.key), item.mode);
     return 0;
+}
+
+int key_stream_start_export(struct key_stream *stream, struct file_modes *modes,
+                            struct source *input) {
+    struct failure failure = {0};
+    int r = sorted_export_new(&stream->export, input, stream->invocation->arguments, &failure);
+
+    stream->export_modes = modes;
+    return r != 0 ? fail_file(stream->invocation, stream->path, r, &failure)
+                  : advance_in_export(stream);
 }
 
 /* ---- a sorter ---- */
@@ -258,16 +333,17 @@ int key_stream_advance(struct key_stream *stream) {
 
     if (stream->sorted)
         return advance_in_sorter(stream);
+    if (stream->export)
+        return advance_in_export(stream);
     do
         status = stream->path ? advance_in_source(stream) : advance_in_cluster(stream);
-    while (status == 0 && stream->item && !stream->names_only &&
-           !selection_contains(stream->invocation->arguments,
-                               (struct bytes){stream->item->key.data, stream->item->key.len}));
+    while (status == 0 && stream->item && !wants_item(stream));
     return status;
 }
 
 void key_stream_close(struct key_stream *stream) {
     backup_source_close(&stream->source);
+    stream->export = sorted_export_free(stream->export);
     buffer_deinit(&stream->leases);
     response_free(&stream->page);
 }

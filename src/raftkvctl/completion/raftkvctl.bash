@@ -6,6 +6,14 @@ __raftkvctl_options() {
     raftkvctl "$@" --help 2> /dev/null | awk '/^  --/ { print $1 }'
 }
 
+# Lists the named clusters, except any word that compgen would expand.
+__raftkvctl_clusters() {
+    local file
+    for file in ~/.config/raftkv/clusters/*/client.conf; do
+        [[ ! $file =~ /([[:alnum:]][[:alnum:]_.-]*)/client\.conf$ ]] || echo "${BASH_REMATCH[1]}"
+    done
+}
+
 # Lists the commands, or the actions of one.
 __raftkvctl_verbs() {
     { (($#)) || raftkvctl help more; raftkvctl "$@" --help; } 2> /dev/null |
@@ -43,7 +51,7 @@ _raftkvctl() {
         [[ $word == --* && $options == *"$word="* ]] && ((i + 1 < ${#line[@]})) && word+="=${line[++i]}"
         ((i + 1 < ${#line[@]})) || break
         case $word in
-        --endpoints=* | --bus=* | --node=* | --config=*) route+=("$word") ;;
+        --endpoints=* | --bus=* | --node=* | --config=* | --cluster=*) route+=("$word") ;;
         -*) ;;
         *)
             positional+=("$word")
@@ -59,6 +67,7 @@ _raftkvctl() {
         *=BUS) offer=(-W 'system session') ;;
         *=PATH | *=FILE) offer=(-f) ;;
         *=DIR) offer=(-d) ;;
+        --*cluster=NAME) offer=(-W "$(__raftkvctl_clusters)") ;;
         esac
         word=${word#*=}
         ;;

@@ -10,6 +10,7 @@
 #include "raftkvctl/core/hints.h"
 #include "raftkvctl/core/invocation.h"
 #include "raftkvctl/dbus/bus.h"
+#include "raftkvctl/output/cluster_name.h"
 #include "raftkvctl/output/secrets.h"
 #include "raftkvctl/output/text.h"
 
@@ -118,7 +119,7 @@ int fail_call(struct invocation *invocation, int r, const Response *response,
     return keep_fault(invocation, failure, fail_local(invocation, "no node could be reached: %s", failure->message));
 }
 
-void command_failure_print(struct command_failure *failure, FILE *file) {
+static void describe_failure(const struct command_failure *failure, FILE *file) {
     _cleanup_free_ char *shown = failure->message ? secrets_conceal(failure->message) : NULL;
 
     if (shown)
@@ -128,6 +129,18 @@ void command_failure_print(struct command_failure *failure, FILE *file) {
     else if (failure->code != ERROR_OK)
         hint_for_error(file, failure->code, failure->fault, failure->message);
     fputs(failure->advice ?: "", file);
+}
+
+void command_failure_print(struct command_failure *failure, FILE *file) {
+    _cleanup_free_ char *text = NULL;
+    size_t size;
+    FILE *memory = open_memstream(&text, &size);
+
+    check(memory);
+    describe_failure(failure, memory);
+    check(fclose(memory) == 0);
+    cluster_name_add_to_commands(&text);
+    fputs(text, file);
     free(failure->message);
     free(failure->advice);
     *failure = (struct command_failure){0};

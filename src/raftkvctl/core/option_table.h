@@ -12,6 +12,9 @@
 
 /* ---- global options: all before OPTION_FILE ---- */
 
+OPTION(OPTION_CLUSTER, const char *, cluster, parse_path, "cluster", "NAME",
+       "Use the cluster that you have joined under this name (default: $RAFTKV_CLUSTER)",
+       .exact = true)
 OPTION(OPTION_ENDPOINTS, char *, endpoints, parse_endpoints, "endpoints", "HOST:PORT,...",
        "Nodes to connect to, in order (default: $RAFTKV_ENDPOINTS, the configuration, the node of "
        "this machine, or " ENDPOINT_DEFAULT ")",
@@ -120,11 +123,13 @@ OPTION(OPTION_FROM_POINT, struct point, from_point, parse_point, "from", "POINT"
 OPTION(OPTION_TO_POINT, struct point, to_point, parse_point, "to", "POINT",
        "Revision or time of the resulting state")
 OPTION(OPTION_SOURCE, const char *, source, parse_path, "source", "PATH",
-       "Read the old keys from this backup or archive, not the history")
+       "Read the old keys from this backup, archive or JSON export, not the history")
+OPTION(OPTION_SOURCE_CLUSTER, const char *, source_cluster, parse_path, "source-cluster", "NAME",
+       "Read the keys from this other cluster, which has a name as for --cluster", .exact = true)
 OPTION(OPTION_ONLY_DELETED, bool, only_deleted, parse_flag, "only-deleted", NULL,
        "Only restore keys that are missing")
 OPTION(OPTION_UNTIL, struct point, until, parse_point, "until", "POINT",
-       "Read an archive at this revision or time")
+       "Read an archive or another cluster at this revision or time")
 OPTION(OPTION_KEEP_EXISTING, bool, keep_existing, parse_flag, "keep-existing", NULL,
        "Do not overwrite keys that exist")
 OPTION(OPTION_DRY_RUN, bool, dry_run, parse_flag, "dry-run", NULL,

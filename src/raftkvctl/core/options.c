@@ -450,5 +450,6 @@ void arguments_deinit(struct arguments *arguments) {
     free(arguments->match.words);
     free(arguments->exclude.words);
     free(arguments->positional);
+    named_cluster_deinit(&arguments->named);
     *arguments = (struct arguments){0};
 }

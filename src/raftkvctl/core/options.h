@@ -7,6 +7,7 @@
 #include <stdio.h>
 
 #include "base/moment.h"
+#include "config/named_clusters.h"
 #include "raftkvctl/transport/route.h"
 
 #define ENDPOINT_DEFAULT "127.0.0.1:4711"
@@ -56,6 +57,7 @@ enum command_flag {
     COMMAND_TAKES_VALUE = 1 << 8, /* its second argument is a value, which may be secret */
     COMMAND_DEPLOYS = 1 << 9,     /* it installs what it reads on this machine */
     COMMAND_HASHES = 1 << 10,     /* it computes the versions of directories, with OpenSSL */
+    COMMAND_NAMES_CLUSTER = 1 << 15, /* --cluster= is the name of a cluster that it adds */
 };
 
 /*
@@ -123,6 +125,7 @@ struct arguments {
         enum setting_source config, user, password_file, directory, authority, certificate;
     } set_by;
     bool selects_no_user; /* $RAFTKV_USER is empty */
+    struct named_cluster named; /* the files of `cluster`; set by named_route_select() */
 
     /* Set by points_resolve(). */
     uint64_t revision;      /* of `read_at`; 0: the latest */

@@ -3,5 +3,6 @@
 
 #include <stdio.h>
 
-/* Asks on this stream whether to continue, and reads the answer from standard input. */
+/* Asks on this stream whether to continue, and reads the answer from standard input. The
+ * question names the cluster, if that has a name. */
 bool confirmation_ask(FILE *prompt);

@@ -96,14 +96,14 @@ static int take_bytes(struct place place, const char *name, struct json_object *
     return 0;
 }
 
-static int take_lease(enum format format, struct place place, struct json_object *value, bool *ret,
-                      struct failure *failure) {
+static int take_lease(enum format format, struct place place, struct json_object *value,
+                      uint64_t *ret, struct failure *failure) {
     int64_t id = json_object_get_int64(value);
 
     /* etcd's IDs are signed, and its HTTP gateway prints them as strings. */
     if (format != FORMAT_ETCD && (!json_object_is_type(value, json_type_int) || id < 1))
         return fail_at(failure, place, "lease must be a positive integer.");
-    *ret = id != 0;
+    *ret = (uint64_t)id;
     return 0;
 }
 
@@ -128,7 +128,7 @@ static int fill_item(enum format format, struct place place, struct json_object 
             r = take_bytes(place, name, value, is_base64 || format == FORMAT_CONSUL, VALUE_SIZE_MAX,
                            &item->value, failure);
         else if (strcmp(name, "lease") == 0)
-            r = take_lease(format, place, value, &item->leased, failure);
+            r = take_lease(format, place, value, &item->lease, failure);
         else if (strcmp(name, "mode") == 0)
             r = take_mode(place, value, item, failure);
         else if (strcmp(name, "is_mode") == 0)
@@ -216,7 +216,7 @@ static int settle_held(struct reader *reader, struct place start, struct failure
     const struct export_item *items = held_items(reader, &count);
 
     for (size_t i = 0; i < count; i++)
-        if (!items[i].leased)
+        if (items[i].lease == 0)
             return fail_keys_only(failure, start);
     return take_held(reader, failure);
 }

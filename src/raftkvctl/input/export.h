@@ -10,7 +10,7 @@
 
 struct export_item {
     ProtobufCBinaryData key, value; /* malloc'd */
-    bool leased;
+    uint64_t lease;                 /* 0: none */
     bool has_mode; /* the export says which `mode` the key has (base/file_modes_root.h) */
     unsigned mode;
     bool is_mode; /* the key only holds the mode of a file, whose item has that mode too */

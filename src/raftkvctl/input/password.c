@@ -18,6 +18,7 @@
 #include "base/memory.h"
 #include "base/token.h"
 #include "base/utf8.h"
+#include "raftkvctl/output/cluster_name.h"
 #include "raftkvctl/output/notice.h"
 
 /* A line without its newline. One that fills the buffer is too long for a password. */
@@ -194,7 +195,9 @@ static char *read_from_terminal(const char *prompt, const char *option, struct f
 
 static char *read_once(const char *path, const char *user, const char *option, bool is_new,
                        struct failure *failure) {
-    _cleanup_free_ char *prompt = xasprintf("Password of %s: ", user);
+    _cleanup_free_ char *prompt =
+        cluster_name() ? xasprintf("Password of %s in cluster %s: ", user, cluster_name())
+                       : xasprintf("Password of %s: ", user);
 
     return path ? read_from_file(path, is_new, failure)
                 : read_from_terminal(prompt, option, failure);

@@ -9,6 +9,7 @@
 
 #include "base/check.h"
 #include "base/memory.h"
+#include "raftkvctl/output/cluster_name.h"
 #include "raftkvctl/output/secrets.h"
 
 const char *notice_program = "raftkvctl";
@@ -22,6 +23,7 @@ void notice(const char *format, ...) {
     check(vasprintf(&message, format, arguments) >= 0);
     va_end(arguments);
     shown = secrets_conceal(message);
+    cluster_name_add_to_commands(&shown);
     fprintf(stderr, "%s: %s\n", notice_program, shown);
 }
 

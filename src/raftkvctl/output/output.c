@@ -11,6 +11,7 @@
 #include "base/moment.h"
 #include "base/without_const.h"
 #include "proto/health.h"
+#include "raftkvctl/output/cluster_name.h"
 #include "raftkvctl/output/json.h"
 #include "raftkvctl/output/output_health.h"
 #include "raftkvctl/output/text.h"
@@ -213,8 +214,9 @@ static void output_times(const struct output *output, Raftkv__V1__MemberStatus *
 
 static void output_status_table(const struct output *output, Raftkv__V1__MemberStatus **members,
                                 size_t count) {
-    static const char *const in_pipe[] = {"NAME", "ROLE",    "STATE",   "TERM", "REVISION",
-                                          "LAG",  "ADDRESS", "ANSWERS", NULL};
+    const bool names_cluster = cluster_name() && !output->terminal;
+    const char *const in_pipe[] = {"NAME", "ROLE", "STATE", "TERM", "REVISION", "LAG", "ADDRESS",
+                                   "ANSWERS", names_cluster ? "CLUSTER" : NULL, NULL};
     static const char *const on_terminal[] = {"NAME", "ROLE",    "STATE",   "TERM", "REVISION",
                                               "LAG", "VERSION", "ADDRESS", NULL};
     _cleanup_free_ Raftkv__V1__MemberStatus **rows = xmemdup(members, count * sizeof *members);
@@ -222,8 +224,11 @@ static void output_status_table(const struct output *output, Raftkv__V1__MemberS
 
     if (output->terminal)
         qsort(rows, count, sizeof *rows, order_by_name);
-    for (size_t i = 0; i < count; i++)
+    for (size_t i = 0; i < count; i++) {
         add_status_row(table, rows[i], output->terminal);
+        if (names_cluster)
+            table_add(table, text_cell(cluster_name()));
+    }
     table_print_within(table, output->file, output->color, output->line_width);
     table_free(table);
     if (output->terminal) {
@@ -267,6 +272,8 @@ void output_status(const struct output *output, const Raftkv__V1__StatusResponse
         struct json_object *array = json_object_new_array();
         struct json_object *verdict = json_object_new_object();
 
+        if (cluster_name())
+            json_add_string(object, "cluster", cluster_name());
         json_add_string(object, "node", response->self->name);
         for (size_t i = 0; i < count; i++)
             json_object_array_add(array, json_member_status(members[i]));
@@ -282,6 +289,8 @@ void output_status(const struct output *output, const Raftkv__V1__StatusResponse
     if (output->terminal) {
         _cleanup_free_ char *slowness = text_cell(health->slowness);
 
+        if (cluster_name())
+            fprintf(output->file, "Cluster: %s\n", cluster_name());
         output_health(output, health);
         if (health->slowness[0])
             text_print_wrapped(output->file, output->line_width, "%s", slowness);

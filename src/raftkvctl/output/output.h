@@ -43,6 +43,7 @@
  *   invitation list                          {"invitations": [as revoke]}
  *   whoami                                   {"user" ("": none), "roles": [string], "administers",
  *             "open": there are no roles, so everyone may do everything}
+ *   whoami, status                           also "cluster", if the cluster has a name
  *   elect --show, elect --follow             as get, of the key of who is elected
  *   status   {"node", "members": [{"name", "id", "role", "state", "term", "leader",
  *             "commit_index", "applied_index", "first_index", "last_index", "lag", "answers",

@@ -2,6 +2,7 @@
 #include <inttypes.h>
 
 #include "base/memory.h"
+#include "raftkvctl/output/cluster_name.h"
 #include "raftkvctl/output/json.h"
 #include "raftkvctl/output/output.h"
 #include "raftkvctl/output/text.h"
@@ -157,17 +158,25 @@ void output_users(const struct output *output, const Raftkv__V1__AccessResponse 
 }
 
 void output_who_am_i(const struct output *output, const Raftkv__V1__WhoAmIResponse *response) {
-    static const char *const headers[] = {"USER", "ROLES", "ADMINISTERS", NULL};
+    const char *const headers[] = {"USER", "ROLES", "ADMINISTERS",
+                                   cluster_name() ? "CLUSTER" : NULL, NULL};
     struct table *table;
 
     if (output->json) {
-        json_print(output, json_from_fields(response, "user", "roles", "administers", "open"));
+        struct json_object *object =
+            json_from_fields(response, "user", "roles", "administers", "open");
+
+        if (cluster_name())
+            json_add_string(object, "cluster", cluster_name());
+        json_print(output, object);
         return;
     }
     table = table_new(headers);
     table_add(table, text_cell(response->user));
     table_add(table, output_names_cell(response->roles, response->n_roles));
     table_add_format(table, response->administers ? "yes" : "no");
+    if (cluster_name())
+        table_add(table, text_cell(cluster_name()));
     table_print(table, output->file, output->color);
     table_free(table);
     if (response->open)

@@ -5,6 +5,7 @@
 #include "base/file_modes_root.h"
 #include "base/utf8.h"
 #include "proto/bytes.h"
+#include "raftkvctl/output/cluster_name.h"
 #include "raftkvctl/output/json.h"
 #include "raftkvctl/output/suggestion.h"
 #include "raftkvctl/output/text.h"
@@ -19,8 +20,10 @@ static struct bytes value_of(const KeyValue *item) {
 }
 
 static void print_header(const struct output *output, const char *sign, const char *key,
-                         const KeyValue *item) {
+                         const KeyValue *item, const char *cluster) {
     fprintf(output->file, "%s%s %s\t", output->color ? "\033[1m" : "", sign, key);
+    if (cluster)
+        fprintf(output->file, "%s, ", cluster);
     if (item && item->modify_revision > 0)
         fprintf(output->file, "revision %" PRIu64, item->modify_revision);
     else
@@ -80,8 +83,8 @@ void output_difference(struct output_changes *changes, struct compared_key old,
         fprintf(output->file, "%s\t%s\n", change, name);
     } else {
         output_mode_change(output, old, new);
-        print_header(output, "---", name, before);
-        print_header(output, "+++", name, after);
+        print_header(output, "---", name, before, changes->source_cluster);
+        print_header(output, "+++", name, after, changes->source_cluster ? cluster_name() : NULL);
         print_values(output, value_of(before), value_of(after));
     }
 }
@@ -125,7 +128,7 @@ void output_action(struct output_changes *changes, enum key_action action, struc
         if (action == ACTION_SKIP_LEASE && changes->foreign)
             fputs("  (its lease is from another cluster and cannot be used here)",
                   changes->output->file);
-        else if (action == ACTION_SKIP_LEASE && changes->pushes)
+        else if (action == ACTION_SKIP_LEASE && changes->keeps_leased)
             fputs("  (the key has a lease)", changes->output->file);
         else if (actions[action].explanation)
             fprintf(changes->output->file, "  (%s)", actions[action].explanation);

@@ -21,7 +21,9 @@ struct output_changes {
     bool dry_run; /* for revert and import */
     /* The revert takes its keys from a backup or archive of another cluster. */
     bool foreign;
-    bool pushes; /* the command is push, whose JSON result also has "created" */
+    bool pushes;                /* the command is push, whose JSON result also has "created" */
+    bool keeps_leased;          /* the command changes no key that has a lease */
+    const char *source_cluster; /* for diff: the other cluster, which has the old side; or NULL */
     struct json_array array;
 };
 

@@ -9,6 +9,7 @@
 #include "base/escape.h"
 #include "base/memory.h"
 #include "base/utf8.h"
+#include "raftkvctl/output/cluster_name.h"
 
 bool text_is_printable(const uint8_t *data, size_t size, bool lines) {
     for (size_t i = 0; i < size;) {
@@ -60,6 +61,7 @@ void text_print_wrapped(FILE *file, size_t width, const char *format, ...) {
     va_start(arguments, format);
     check(vasprintf(&text, format, arguments) >= 0);
     va_end(arguments);
+    cluster_name_add_to_commands(&text);
     indent = strspn(text, " ");
     rest = text + indent;
     (void)strsep(&rest, " ");

@@ -43,6 +43,7 @@ static const char *const keys[] = {
     "PREPARE_IS_RELATIVE",
     "RAFTKV_CACERT",
     "RAFTKV_CERT",
+    "RAFTKV_CLUSTER",
     "RAFTKV_CONFIG",
     "RAFTKV_ENDPOINTS",
     "RAFTKV_KEY",

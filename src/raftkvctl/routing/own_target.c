@@ -71,7 +71,9 @@ static const char *selects_other_node(const struct arguments *arguments,
     if (!names_file(arguments) || client_options_load(&settings, OWN_ENVIRONMENT, arguments->config,
                                                       config_ignore_report, NULL) != 0)
         return NULL;
-    return leads_elsewhere(settings.endpoints, own) ? "RAFTKV_CONFIG" : NULL;
+    if (!leads_elsewhere(settings.endpoints, own))
+        return NULL;
+    return arguments->cluster ? CLUSTER_VARIABLE : "RAFTKV_CONFIG";
 }
 
 /* ---- another user ---- */
@@ -153,5 +155,6 @@ int own_target_check_authority(struct invocation *invocation, const struct argum
     return fail_usage(invocation,
                       "%s selects another cluster, but \"%s\" acts on this machine's own. Run it "
                       "on a member of the cluster that you mean, or name the CA with --authority=.",
-                      arguments->endpoints ?: arguments->config, arguments->command->name);
+                      arguments->endpoints ?: arguments->cluster ?: arguments->config,
+                      arguments->command->name);
 }

@@ -10,6 +10,7 @@
 #include "raftkvctl/core/hints.h"
 #include "raftkvctl/routing/local_admin.h"
 #include "raftkvctl/routing/local_route.h"
+#include "raftkvctl/routing/named_route.h"
 #include "raftkvctl/routing/own_target.h"
 #include "raftkvctl/routing/parent_route.h"
 #include "tls/user.h"
@@ -102,6 +103,17 @@ static void add_inherited_members(struct route *route, unsigned flags) {
         endpoint_list_merge(&route->endpoints, members);
 }
 
+static char *describe_default(const struct arguments *arguments) {
+    _cleanup_free_ char *names = named_clusters_list(arguments->environment);
+
+    if (names)
+        return xasprintf("This is the default endpoint. Choose one of your clusters (%s) with "
+                         "--cluster=.",
+                         names);
+    return xstrdup("This is the default endpoint. Choose another with --endpoints=, or in "
+                   "raftkv-client.conf(5).");
+}
+
 static void choose_endpoints(const struct arguments *arguments, struct route *route) {
     const struct client_options *settings = &route->settings;
 
@@ -120,8 +132,7 @@ static void choose_endpoints(const struct arguments *arguments, struct route *ro
         route->login.follows_members = true;
     } else {
         route->endpoints = xstrdup(ENDPOINT_DEFAULT);
-        route->origin = xstrdup("This is the default endpoint. Choose another with --endpoints=, "
-                                "or in raftkv-client.conf(5).");
+        route->origin = describe_default(arguments);
         route->is_local = !route->config;
     }
 }
@@ -204,17 +215,24 @@ int route_resolve(struct invocation *invocation, const struct arguments *argumen
                   struct route *route) {
     /* Use a copy, because resolve() clears the inherited settings that do not apply. */
     struct arguments effective = *arguments;
+    int status = resolve(invocation, &effective, route);
 
-    return resolve(invocation, &effective, route);
+    named_route_find_name(arguments, route);
+    return status;
 }
 
 void route_predict(char *const *environment, struct route *route) {
     _cleanup_(arguments_deinit) struct arguments arguments = {0};
     struct arguments effective;
+    struct failure ignored;
 
     arguments_read_variables(&arguments, environment);
+    /* After an error, the route is set up as if no cluster were named. */
+    (void)named_route_select(&arguments, &ignored);
     effective = arguments;
     (void)apply_files(&effective, route, config_ignore_report);
     if (effective.endpoints || route->settings.endpoints)
         choose_endpoints(&effective, route);
+    route->named = arguments.named; /* the route points into it */
+    arguments.named = (struct named_cluster){0};
 }

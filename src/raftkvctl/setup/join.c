@@ -38,8 +38,9 @@ static int read_token(struct task *task, struct invitation_token *ret) {
 
 static int check_options(struct task *task, const struct invitation_token *token) {
     for (enum option_id id = 0; id < OPTION_COUNT; id++) {
-        bool of_users = id == OPTION_DIRECTORY;
-        bool of_both = option_is_global(id) || id == OPTION_FILE || id == OPTION_FORCE;
+        bool of_users = id == OPTION_DIRECTORY || id == OPTION_CLUSTER;
+        bool of_both =
+            (option_is_global(id) && !of_users) || id == OPTION_FILE || id == OPTION_FORCE;
 
         if (task->arguments->given[id] && !of_both && of_users == token->is_node)
             return failure_set(&task->failure, ERROR_INVALID_ARGUMENT,

@@ -42,7 +42,10 @@ static int write_configuration(struct task *task, const char *directory, const c
     if (r != 0)
         return r;
     usual_target = usual ? realpath(usual, NULL) : NULL;
-    if (usual_target && strcmp(usual_target, path) == 0)
+    if (task->arguments->cluster)
+        task_report(task, "Wrote %s. Select this cluster with --cluster=%s, or $%s.", path,
+                    task->arguments->cluster, CLUSTER_VARIABLE);
+    else if (usual_target && strcmp(usual_target, path) == 0)
         task_report(task, "Wrote %s.", path);
     else
         task_report(task, "Wrote %s. Pass it to raftkvctl with --config=.", path);
@@ -138,7 +141,7 @@ static int write_files(struct task *task, const struct invitation_token *token,
 /* Whether root's own commands would use the new user's certificate from now on, although root has
  * not named the directory. */
 static bool changes_user_of_root(const struct task *task) {
-    if (task->arguments->directory || environment_value("RAFTKV_TLS"))
+    if (task->arguments->directory || task->arguments->cluster || environment_value("RAFTKV_TLS"))
         return false;
     return geteuid() == 0 && !home_is_borrowed() && strcmp(task->name, ADMINISTRATOR) != 0;
 }
@@ -235,8 +238,12 @@ int join_as_user(struct task *task, const struct invitation_token *token) {
     const struct subject identity = {CERTIFICATE_USER, .name = task->name};
     _cleanup_(marker_deinit) struct marker marker = {0};
     _cleanup_free_ char *given = NULL, *directory = NULL;
-    int r = certificate_directory(task->arguments, &identity, &given, &task->failure);
+    int r = 0;
 
+    if (task->arguments->cluster)
+        given = xstrdup(task->arguments->named.directory);
+    else
+        r = certificate_directory(task->arguments, &identity, &given, &task->failure);
     if (r == 0)
         r = check_root_stays_administrator(task, token, given);
     if (r == 0)

@@ -61,7 +61,7 @@ static int forget_user(struct task *task, const char *directory) {
         r = remove_credentials(task, directory, "the user's key and certificate");
     if (r == 0 && marker_exists(directory))
         r = marker_remove(task, &(struct marker){.directory = absolute}, CERTIFICATE_USER);
-    if (r == 0 && !task->arguments->directory)
+    if (r == 0 && (!task->arguments->directory || task->arguments->cluster))
         rmdir(directory);
     return r;
 }

@@ -24,6 +24,7 @@ static struct {
 } exported = {.fd = -1};
 
 void route_deinit(struct route *route) {
+    free(route->cluster);
     free(route->node);
     free(route->endpoints);
     free(route->origin);
@@ -31,6 +32,7 @@ void route_deinit(struct route *route) {
     password_free(route->login.password);
     free(route->login.trusted);
     client_options_deinit(&route->settings);
+    named_cluster_deinit(&route->named);
     free(route->members_file);
     free(route->unused_file);
     free(route->dropped);
@@ -139,10 +141,13 @@ void route_export(const struct route *route) {
         unsetenv(strsep(&rest, " "));
     if (route->selects_no_user)
         setenv("RAFTKV_USER", "", true);
+    if (!route->cluster)
+        unsetenv(CLUSTER_VARIABLE);
     if (route->bus)
         return;
     record = xstrdup(is_from_file(route) ? FROM_FILE : "");
     export_directories(&record);
+    export_text(&record, CLUSTER_VARIABLE, route->cluster);
     export_config(&record, route->config);
     export_tls(&record, &route->login.tls);
     /* Do not export the local node's endpoints if this command uses a temporary certificate. The

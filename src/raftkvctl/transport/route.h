@@ -1,7 +1,7 @@
 /* route: where a command connects, and as whom. route_resolve() in routing decides that once. */
 #pragma once
 
-#include "config/client_options.h"
+#include "config/named_clusters.h"
 #include "raftkvctl/transport/login.h"
 
 #define CONFIG_NONE "none" /* the value of --config= that selects no file */
@@ -14,6 +14,7 @@
 /* Where a command connects, and as whom. The const strings point into `settings`, argv or the
  * environment. The other strings are malloc'd. */
 struct route {
+    char *cluster;   /* the user's name for the cluster, as in --cluster=; or NULL */
     const char *bus; /* NULL: over TCP */
     char *node;      /* the name of the node on `bus` */
     char *endpoints; /* separated by commas or spaces */
@@ -31,6 +32,7 @@ struct route {
 
     const char *config; /* the configuration file, in the form that --config= takes */
     struct client_options settings;
+    struct named_cluster named; /* only for a route that outlives its arguments */
     /* raftkvctl saves the members' current addresses either in a client.conf (`endpoints_file`) or
      * in a file named "members" (`members_file`); see cluster/saved_endpoints.h. At most one of the
      * two paths is set. */

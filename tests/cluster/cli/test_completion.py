@@ -166,6 +166,14 @@ def wait_until_offered(completer, words, names):
     wait_until(f"{words} is completed with {names}", lambda: sorted(completer.offers(*words)) == sorted(names))
 
 
+def test_names_of_clusters_are_completed(completer, directory):
+    completer.variables["HOME"] = str(directory)
+    for name in "staging", "production", "$(touch ran)":
+        write(directory / f".config/raftkv/clusters/{name}/client.conf")
+    assert completer.offers("raftkvctl", "--cluster=st") == ["staging"]
+    assert completer.offers("raftkvctl", "diff", "--source-cluster=p") == ["production"]
+
+
 def test_names_of_members_are_completed(cluster, completer):
     node, names = cluster.nodes[0], [member.name for member in cluster.nodes]
     wait_until_offered(completer, ["raftkvctl", "remove-server", ""], names)

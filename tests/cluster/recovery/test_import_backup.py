@@ -100,4 +100,4 @@ def test_a_prefix_that_selects_nothing_is_reported(ctl, tmp_path):
     result = ctl("import", "--prefix=typo/", tmp_path / "backup")
     assert result.stdout == "imported 0 keys\n" and "no keys with this prefix" in result.stderr
     result = ctl("import", "--prefix=a", "-", input='{"items": [{"key": "b", "value": ""}]}')
-    assert result.returncode == 11 and "--prefix requires a raftkv backup" in result.stderr
+    assert result.returncode == 7 and "The export has no keys with this prefix" in result.stderr
