@@ -1,12 +1,14 @@
 """The work that bench/cost-growth measures. The rows of a dimension run in their order."""
 
 import math
+import os
 import random
 import shutil
 from collections.abc import Callable
 from contextlib import closing
 from functools import partial
 from typing import Any, NamedTuple
+from unittest.mock import patch
 
 from cost_growth_cluster import Cluster
 from native_api import Fields
@@ -175,6 +177,13 @@ def read_changes(cluster: Cluster) -> None:
         page = cluster.request("changes", after=page.through)
 
 
+def edit(cluster: Cluster) -> None:
+    """Edits the key twice, so that it has its value again."""
+    for script in "1s/^/edited/", "1s/^edited//":
+        with patch.dict(os.environ, VISUAL=f"sed -i {script}"):
+            cluster.command("edit app/00000/0")
+
+
 def pull(cluster: Cluster) -> None:
     shutil.rmtree(cluster.directory / "files", ignore_errors=True)
     cluster.command("pull app/ {directory}/files")
@@ -223,6 +232,9 @@ KEYS = [
     Row("etcd: Maintenance/Snapshot", 10, lambda c: next(c.etcds).backup_bytes()),
     *(command(f"list app/ {how}") for how in ("--consistent", "--reverse", "--count")),
     command("list app/ --revision={old} -o json"),
+    *(command(f"list app/ {how}") for how in ("--depth=1", "--match=*/7", "--depth=1 --exclude=*/0")),
+    command("list --depth=1", work=1),
+    Row("raftkvctl edit app/00000/0", 1, edit),
     command("usage app/"),
     command("usage --depth=3"),
     command("diff --prefix=app/ --from={old}"),

@@ -365,6 +365,36 @@ Put "--" before an argument that starts with "-", unless it is a number.
 	*--count*
 	*--consistent*
 	*--full*
+	*--match*=_PATTERN_
+	*--exclude*=_PATTERN_
+	*--depth*=_NUMBER_
+
+*edit* _KEY_
+	Opens the value in an editor, and writes it back with the key's lease and mode (see *push*). The key must exist. Nothing is
+	written if the text is unchanged or the editor fails. The JSON output has _revision_ and _changed_.
+
+	The editor is _$VISUAL_, _$EDITOR_, or the first of *editor*, *nano*, *vim* and *vi* that is installed. The variables may include
+	arguments, but no pipes or redirections. The editor must not exit before you have finished, so a graphical one may need an
+	option such as *--wait*.
+
+	If the value has no final newline, one final newline is removed from the text, because most editors add it. To add a newline to
+	such a value, end the text with an empty line. A value that is not UTF-8, or that contains NUL, is shown with the escapes \\\\, \\r,
+	\\t, and \\x followed by two hexadecimal digits.
+
+	The command asks whether to edit again, write or quit:
+
+	- if the new value is empty, or the old one is JSON and the new one is not. Quitting gives the exit status 11.
+	- if somebody else has changed the value meanwhile. The command shows that change, and merges it with yours. Where the two
+	  overlap, the text has both, between the lines "<<<<<<< yours" and ">>>>>>> theirs". Quitting gives the exit status 14.
+	- if the key has been deleted meanwhile. Writing creates it again with its mode. A key that had a lease is not created again,
+	  because it would no longer expire. Quitting gives the exit status 14.
+	- if the text is too large or the write fails. Quitting gives the exit status of that error.
+
+	Without a terminal, it quits instead of asking.
+
+	The file is in a private directory _raftkv-edit.XXXXXX_ in _$TMPDIR_ or /var/tmp. That directory is removed, unless it has text
+	that was not written, for example after you quit or after a signal. The command then prints the file's name. Remove the directory
+	when you no longer need it.
 
 *delete* [_KEY_]
 	Deletes the key. A key that does not exist is not an error.
@@ -401,6 +431,19 @@ Put "--" before an argument that starts with "-", unless it is a number.
 
 	If *--limit*= truncates the list, the JSON output contains _next_ (or _next\_base64_). To continue, pass that key to *--from*=,
 	or to *--to*= when using *--reverse*. On a terminal, the last line shows the option to use.
+
+	*--match*=_PATTERN_
+		List only keys that match this *glob*(7) pattern, in which \* also matches a slash. The pattern must match the whole key,
+		including _PREFIX_. May be repeated; a key must then match one of the patterns. The command reads all keys that start with
+		_PREFIX_ and with the patterns' common prefix, so add *--keys-only* if they have large values.
+
+	*--exclude*=_PATTERN_
+		Leave out the keys that match this pattern. May be repeated. The limit is 256 patterns of both kinds, each of 4096 bytes.
+
+	*--depth*=_NUMBER_
+		Show this many levels after _PREFIX_, from 1 to 4096. Deeper keys are replaced by their folder, whose name ends with a slash.
+		A folder is shown if it holds a selected key, and the rest of it is skipped without being read. For *--limit*= and *--count*, a
+		folder counts as one key. In JSON, its item has only _folder_ (or _folder\_base64_), and *import* refuses that.
 
 	*--revision*=_REVISION_|_TIME_
 		List the keys as they were at this revision, as for *get*.
@@ -1275,8 +1318,8 @@ These commands work only over TCP, except *elect --show*. Names form no hierarch
 *usage* [_PREFIX_]
 	Shows how much space the keys below _PREFIX_ and their history take, like *du*(1). Keys form a group if they are equal up to the
 	first separator after _PREFIX_. A key without such a separator is a group of its own. The output has the largest groups and the
-	total. Sizes are those of keys and values, not of files. Whoever may read _PREFIX_ may run this, which is also the way to list
-	one level of keys. Without *--timeout*=, the scan may take an hour.
+	total. Sizes are those of keys and values, not of files. Whoever may read _PREFIX_ may run this.
+	Without *--timeout*=, the scan may take an hour.
 
 	The JSON output has _groups_, _total_, _omitted_ and _revision_. A group has _prefix_, _keys_, _bytes_, _history\_versions_ and
 	_history\_bytes_.
@@ -1633,11 +1676,35 @@ is an error. An option that would have no effect causes a warning, or an error i
 *--config*=_FILE_
 	Read this file instead of the default ones of *raftkv-client.conf*(5), or no file for _none_. Default: $RAFTKV_CONFIG.
 
+*--no-pager*
+	Do not send long output through a pager; see *PAGER*.
+
+*--no-ask-password*
+	Fail instead of prompting for the password of *--user*=, and do not let polkit prompt for one.
+
 *--help*
 	Show help.
 
 *--version*
 	Show the version.
+
+# PAGER
+
+On a terminal, the output of commands that show keys, lists, statistics or help, and that of *--dry-run*, goes through a pager if it
+does not fit on the screen. There is no pager in a pipe, in the background, with *--raw*, or if _$TERM_ is unset or _dumb_.
+
+The pager is _$RAFTKV\_PAGER_, _$PAGER_, or the first of *less*, *pager* and *more* that is installed. The variables may include
+arguments. An empty value or _cat_ turns the pager off. *less* gets the options in _$RAFTKV\_LESS_, by default _FRSXMK_, instead of
+those in _$LESS_. Under *sudo*, *doas* or *pkexec*, only *less* is used, in its secure mode, so that it cannot run commands.
+
+If you quit the pager before the command has finished, the command ends by SIGPIPE. Output that you have not read yet waits in a
+temporary file, as for *list*.
+
+# COMPLETION
+
+bash and zsh complete commands, options, members, and keys. A key is completed up to its next slash, from a stale read with the
+connection options that are already on the line. You must be allowed to read all keys that start with what you have typed. Completion never
+prompts for a password, and gives up within a second. It offers up to about 1,000 keys and folders, and leaves out keys that are not text.
 
 # TIMES
 
@@ -1747,6 +1814,12 @@ _RAFTKV_CACERT_, _RAFTKV_CERT_, _RAFTKV_KEY_FILE_
 	The defaults for *--cacert*=, *--cert*= and *--key*=. Ignored if _RAFTKV_TLS_ is set. If _RAFTKV_KEY_FILE_ is not set, its
 	earlier name _RAFTKV_KEY_ is read. For the command of *watch*, however, _RAFTKV_KEY_ is the key that has changed, and the path
 	of the private key is in _RAFTKV_KEY_FILE_.
+
+_RAFTKV_PAGER_, _PAGER_, _RAFTKV_LESS_
+	See *PAGER*.
+
+_VISUAL_, _EDITOR_
+	The editor for *edit*.
 
 _RAFTKV_CONFIG_
 	The default for *--config*=.

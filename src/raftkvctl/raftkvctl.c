@@ -3,7 +3,7 @@
  * responses. The node decides what a request means. Each folder uses only those below it:
  *
  *   commands
- *   rotation
+ *   edit, rotation
  *   setup
  *   backup, bulk, proxy, pull, singleton
  *   lock, rollout
@@ -39,6 +39,7 @@
 #include "raftkvctl/output/safe_stream.h"
 #include "raftkvctl/output/secrets.h"
 #include "raftkvctl/output/suggestion.h"
+#include "raftkvctl/process/pager.h"
 #include "raftkvctl/pull/unit_settings.h"
 #include "raftkvctl/routing/named_route.h"
 #include "raftkvctl/routing/routing.h"
@@ -191,6 +192,12 @@ static bool command_connects(const char *words) {
     return !((action ?: command)->flags & COMMAND_LOCAL);
 }
 
+static bool is_paged(const struct arguments *arguments) {
+    if (arguments->no_pager || arguments->raw)
+        return false;
+    return arguments->help || arguments->dry_run || (arguments->flags & COMMAND_PAGED);
+}
+
 static int dispatch(struct invocation *invocation, struct arguments *arguments,
                     struct route *route) {
     struct failure failure;
@@ -200,6 +207,8 @@ static int dispatch(struct invocation *invocation, struct arguments *arguments,
         printf("raftkvctl %s\n", raftkv_version);
         return 0;
     }
+    if (is_paged(arguments))
+        pager_open();
     if (arguments->help) {
         help_print(stdout, commands, arguments->command);
         return 0;
@@ -284,6 +293,8 @@ int main(int argc, char **argv) {
         status = backup_receives_messages(&arguments)
                      ? dispatch_quietly(&invocation, &arguments, &route)
                      : dispatch(&invocation, &arguments, &route);
+    if (pager_close() < 0 && status == 0)
+        status = fail_local(&invocation, "standard output: %s", strerror(EIO));
     errno = EIO; /* the cause of an earlier failure is not known any more */
     if (status == 0 && (fflush(stdout) != 0 || ferror(stdout)))
         status = fail_local(&invocation, "standard output: %s", strerror(errno));

@@ -61,6 +61,7 @@ def environment(**additions):
     kept["LC_ALL"] = "C.UTF-8"
     kept["RAFTKV_TLS"] = "no"
     kept["RAFTKV_CONFIG"] = "none"
+    kept["RAFTKV_PAGER"] = ""  # a pager would wait for a key
     wanted = [additions["LD_PRELOAD"]] if "LD_PRELOAD" in additions else []
     if wanted or ALWAYS_PRELOADED:
         additions |= preloading(*wanted, *ALWAYS_PRELOADED)

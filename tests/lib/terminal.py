@@ -12,10 +12,11 @@ from lib.waiting import LIMIT, wait_until
 class Terminal:
     """Runs a program, which has to end well; as a context."""
 
-    def __init__(self, *command, controlling=False):
+    def __init__(self, *command, controlling=False, **variables):
         """Only a controlling terminal turns Ctrl-C into a signal."""
         self.controlling = controlling
         self.command = [str(word) for word in command]
+        self.variables = variables
         self.text = ""
 
     def __enter__(self):
@@ -23,7 +24,7 @@ class Terminal:
         # In the session of the tests, /dev/tty would be the terminal of the person who runs them.
         command = ["setsid", "--ctty", *self.command] if self.controlling else self.command
         self.process = start_child(
-            command, stdin=theirs, stdout=theirs, stderr=theirs, env=environment(),
+            command, stdin=theirs, stdout=theirs, stderr=theirs, env=environment(**self.variables),
             start_new_session=not self.controlling,
         )  # fmt: skip
         os.close(theirs)
@@ -39,11 +40,14 @@ class Terminal:
             pass  # no more for now, or it has ended
         return self.text
 
-    def wait(self):
+    def type(self, keys):
+        os.write(self.ours, keys.encode())
+
+    def wait(self, status=0):
         """Waits until the program has ended, and returns all that it has shown."""
         wait_until(f"{self.command[0]} has ended", lambda: self.read() and self.process.poll() is not None, LIMIT)
         assert_no_complaint(self.read())
-        assert self.process.returncode == 0, self.text
+        assert self.process.returncode == status, self.text
         return self.text
 
     def wait_for(self, pattern):

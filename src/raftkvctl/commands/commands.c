@@ -7,6 +7,7 @@
 #include "raftkvctl/certificates/certificate.h"
 #include "raftkvctl/core/help.h"
 #include "raftkvctl/core/option_rules.h"
+#include "raftkvctl/edit/edit.h"
 #include "raftkvctl/lock/lock.h"
 #include "raftkvctl/proxy/proxy.h"
 #include "raftkvctl/pull/pull.h"
@@ -17,7 +18,8 @@
 
 #define OPTIONS_OF_LIST                                                                        \
     OPTION_FROM, OPTION_TO, OPTION_REVERSE, OPTION_LIMIT, OPTION_KEYS_ONLY, OPTION_COUNT_KEYS, \
-        OPTION_STALE, OPTION_MIN_REVISION, OPTION_REVISION, OPTION_CONSISTENT, OPTION_FULL
+        OPTION_STALE, OPTION_MIN_REVISION, OPTION_REVISION, OPTION_CONSISTENT, OPTION_FULL,    \
+        OPTION_MATCH, OPTION_EXCLUDE, OPTION_LIST_DEPTH
 #define OPTIONS_OF_NEW_NODE OPTION_ADDRESS, OPTION_PORT, OPTION_ETCD_PORT, OPTION_METRICS_PORT
 #define OPTIONS_LOGIN OPTION_USER, OPTION_PASSWORD_FILE
 #define OPTIONS_TLS OPTION_CACERT, OPTION_CERT, OPTION_KEY
@@ -115,7 +117,8 @@ const struct command commands[] = {
      .group = GROUP_SETUP},
     {"invitation list", "", "List the invitations",
      "Lists the invitations, with their IDs and states. Tokens are not shown.",
-     NULL, 0, 0, run_invitation_list, GROUP_SETUP, .examples = "raftkvctl invitation list"},
+     NULL, 0, 0, run_invitation_list, GROUP_SETUP, .examples = "raftkvctl invitation list",
+     .flags = COMMAND_PAGED},
     {"invitation revoke", "ID|NAME", "Make a token invalid",
      "Revokes the invitation ID, or all invitations of the node or user NAME. This does not "
      "affect a certificate that was issued for the token. The exit status is then 7; "
@@ -141,22 +144,36 @@ const struct command commands[] = {
      .examples = "raftkvctl get app/colour\n"
                  "raftkvctl get app/colour --output=json  # with its revisions and version\n"
                  "raftkvctl get app/host --raw > host.txt",
+     .flags = COMMAND_ANY_MEMBER | COMMAND_PAGED},
+    {"edit", "KEY", "Change a value in your editor",
+     "Opens the value in $VISUAL or $EDITOR, and writes it back with the key's lease and mode. "
+     "Nothing is written if the text is unchanged or the editor fails. A final newline that the "
+     "editor adds is removed, and a value that is not text is shown with escapes.\n\n"
+     "It asks before it writes an empty value, or replaces JSON with something else. If somebody "
+     "else has written the key meanwhile, it shows that change, and merges it with yours for you "
+     "to check. Text that is not written stays in a private file, which the command names.",
+     NULL, 1, 1, run_edit, GROUP_KEYS,
+     .examples = "raftkvctl edit app/colour\n"
+                 "VISUAL='sed -i s/blue/green/' raftkvctl edit app/colour",
      .flags = COMMAND_ANY_MEMBER},
     {"list", "[PREFIX]", "List keys and their values",
-     "Lists all keys, or those that start with PREFIX, in byte order. A long list is read in "
-     "pages, and later pages may include later writes. In a pipe, --keys-only prints one key per "
-     "line and escapes keys that are not text.",
+     "Lists all keys, or those that start with PREFIX, in byte order and all at one revision. In a "
+     "pipe, --keys-only prints one key per line and escapes keys that are not text.\n\n"
+     "A pattern must match the whole key, including PREFIX. --depth counts the slashes after "
+     "PREFIX, and shows a folder if it holds a selected key.",
      OPTIONS(OPTIONS_OF_LIST), 0, 1, run_list, GROUP_KEYS,
      .examples = "raftkvctl list app/\n"
+                 "raftkvctl list app/ --depth=1\n"
+                 "raftkvctl list --match='*/colour' --exclude='test/*'\n"
                  "raftkvctl list app/ --keys-only --limit=10\n"
                  "raftkvctl list --count",
-     .flags = COMMAND_ANY_MEMBER},
+     .flags = COMMAND_ANY_MEMBER | COMMAND_PAGED},
     {"history", "KEY", "Show the versions of a key",
      "Lists the puts and deletes of the key that the history still has, newest first.",
      OPTIONS(OPTION_LIMIT, OPTION_REVISION, OPTION_KEYS_ONLY, OPTION_STALE, OPTION_FULL,
              OPTION_SHOW_TIME),
      1, 1, run_history, GROUP_KEYS, .examples = "raftkvctl history app/colour --limit=10",
-     .flags = COMMAND_ANY_MEMBER},
+     .flags = COMMAND_ANY_MEMBER | COMMAND_PAGED},
     {"txn", "", "Run a transaction",
      "Reads comparisons and operations from standard input, one per line. If all comparisons are "
      "true, runs the operations atomically.\n\n"
@@ -257,7 +274,7 @@ const struct command commands[] = {
                  "raftkvctl diff app/colour --from=1000 --to=2000\n"
                  "raftkvctl diff --prefix=app/ --source=saved.raftkv --keys-only\n"
                  "raftkvctl diff --prefix=app/ --cluster=production --source-cluster=staging",
-     .flags = COMMAND_ANY_MEMBER},
+     .flags = COMMAND_ANY_MEMBER | COMMAND_PAGED},
     {"revert", "[KEY]", "Bring keys back as they were",
      "Restores, overwrites and deletes KEY, or the keys selected by --prefix, --match and "
      "--exclude, so that they are as at --to, which is a revision or a time. With --source, the "
@@ -318,11 +335,11 @@ const struct command commands[] = {
     {"lease show", "ID", "Show a lease and its keys",
      "Shows the time to live of the lease, and the keys that are attached to it.",
      NULL, 1, 1, run_lease_show, GROUP_LEASES, .examples = "raftkvctl lease show 1234",
-     .flags = COMMAND_ANY_MEMBER},
+     .flags = COMMAND_ANY_MEMBER | COMMAND_PAGED},
     {"lease list", "", "List all leases",
      "Lists the leases, including those of locks and elections.",
      NULL, 0, 0, run_lease_list, GROUP_LEASES, .examples = "raftkvctl lease list",
-     .flags = COMMAND_ANY_MEMBER},
+     .flags = COMMAND_ANY_MEMBER | COMMAND_PAGED},
     {"lock", "NAME -- COMMAND...", "Run a command while holding a lock",
      "Acquires the lock NAME, runs the command, and exits with the command's status. Waits "
      "indefinitely unless --timeout or --nonblock is given; the exit status is 5 if it gives up. "
@@ -380,7 +397,8 @@ const struct command commands[] = {
     {"user list", "", "List all users",
      "Lists the users, with their roles and Unix user IDs.",
      NULL, 0, 0, run_user_list, GROUP_ACCESS, .examples = "raftkvctl user list",
-     .ignored = OPTIONS(OPTION_ACCOUNT, OPTION_FILE)},
+     .ignored = OPTIONS(OPTION_ACCOUNT, OPTION_FILE),
+     .flags = COMMAND_PAGED},
     {"role", "ACTION [ARGUMENT...]", "Manage roles",
      "A role is a set of permissions. " PERMISSIONS,
      .group = GROUP_ACCESS},
@@ -394,7 +412,8 @@ const struct command commands[] = {
      NULL, 1, 1, run_role_remove, GROUP_ACCESS, .examples = "raftkvctl role remove app"},
     {"role list", "", "List all roles",
      "Lists the roles, and the permissions of each.",
-     NULL, 0, 0, run_role_list, GROUP_ACCESS, .examples = "raftkvctl role list"},
+     NULL, 0, 0, run_role_list, GROUP_ACCESS, .examples = "raftkvctl role list",
+     .flags = COMMAND_PAGED},
     {"auth", "ACTION", "Turn access control on or off",
      "Access control is on from the first \"role set\", unless it has been disabled.",
      .group = GROUP_ACCESS},
@@ -464,7 +483,7 @@ const struct command commands[] = {
     {"certificate list", "[USER]", "List the certificates of invited users",
      "Shows each machine that has joined as a user, with the ID of its invitation.",
      NULL, 0, 1, run_certificate_list, GROUP_ACCESS, .examples = "raftkvctl certificate list alice",
-     .flags = COMMAND_ANY_MEMBER},
+     .flags = COMMAND_ANY_MEMBER | COMMAND_PAGED},
     {"certificate revoke", "[FILE | node|user NAME | invitation ID]", "Revoke certificates",
      "Revokes all certificates of a node or user, the one from an invitation, or the one in FILE. "
      "In a cluster from init, run it as root on any member; it takes effect on all. Otherwise, the "
@@ -584,20 +603,23 @@ const struct command commands[] = {
     {"stats", "", "Show the statistics of a node",
      "Shows the node's statistics since it started: Raft, log, state, snapshots, requests and "
      "connections. Over D-Bus, units and descriptions are omitted; see org.raftkv1(5).",
-     NULL, 0, 0, run_exchange, GROUP_MONITORING, .examples = "raftkvctl stats"},
+     NULL, 0, 0, run_exchange, GROUP_MONITORING, .examples = "raftkvctl stats",
+     .flags = COMMAND_PAGED},
     {"metrics", "", "Print the metrics of a node",
      "Prints the node's metrics in the Prometheus text format, as served at /metrics. Works "
      "without "
      "ListenMetrics= and without a leader.",
      NULL, 0, 0, run_metrics, GROUP_MONITORING,
-     .examples = "raftkvctl metrics | grep raftkv_alarm"},
+     .examples = "raftkvctl metrics | grep raftkv_alarm",
+     .flags = COMMAND_PAGED},
     {"clients", "", "Show who is loading the cluster",
      "Lists the node's TCP, etcd and D-Bus connections with their user, request rate, bytes, "
      "watches and leases, busiest first. Then shows what each user has cost the whole cluster in "
      "the last minute, including closed connections; in a pipe, on standard error. Needs "
      "the permission inspect. The default limit is 1000.",
      OPTIONS(OPTION_LIMIT), 0, 0, run_clients, GROUP_MONITORING,
-     .examples = "raftkvctl clients --limit=10"},
+     .examples = "raftkvctl clients --limit=10",
+     .flags = COMMAND_PAGED},
     {"usage", "[PREFIX]", "Show which prefixes take the most space",
      "Adds up the keys that start with PREFIX, and their history, in groups that end at the next "
      "separator, like du. Shows the 50 largest groups, or up to 1000 with --limit, and the total. "
@@ -605,7 +627,8 @@ const struct command commands[] = {
      OPTIONS(OPTION_DEPTH, OPTION_SEPARATOR, OPTION_LIMIT, OPTION_STALE), 0, 1, run_usage,
      GROUP_MONITORING,
      .examples = "raftkvctl usage\n"
-                 "raftkvctl usage app/ --depth=2"},
+                 "raftkvctl usage app/ --depth=2",
+     .flags = COMMAND_PAGED},
     {"bug-report", "FILE", "Collect the facts for a bug report",
      "Writes versions, status, health, settings, metrics and the node's journal to a new text "
      "file, or to standard output for \"-\". Run it as root on the affected node's machine. It "
@@ -680,7 +703,8 @@ const struct command commands[] = {
     {"operations", "", "List long-running operations",
      "Lists the node's membership changes, leadership transfers, snapshots and backups that are "
      "running or finished in the last 5 minutes. Each has a token for use with await and cancel.",
-     NULL, 0, 0, run_exchange, GROUP_MAINTENANCE, .examples = "raftkvctl operations"},
+     NULL, 0, 0, run_exchange, GROUP_MAINTENANCE, .examples = "raftkvctl operations",
+     .flags = COMMAND_PAGED},
     {"await", "TOKEN", "Wait for an operation to finish",
      "Waits for an operation on the node to finish, and reports the same result or error as the "
      "command that started it. For a backup, reports only that it was read completely.",
@@ -697,6 +721,6 @@ const struct command commands[] = {
      NULL, 0, 2, run_help, GROUP_MAINTENANCE,
      .examples = "raftkvctl help put\n"
                  "raftkvctl help certificate rotate",
-     .flags = COMMAND_LOCAL},
+     .flags = COMMAND_LOCAL | COMMAND_PAGED},
     {0},
 };

@@ -22,6 +22,8 @@ int run_member_list(struct invocation *invocation, const struct arguments *argum
 int run_put(struct invocation *invocation, const struct arguments *arguments);
 int run_get(struct invocation *invocation, const struct arguments *arguments);
 int run_delete(struct invocation *invocation, const struct arguments *arguments);
+
+/* list.c */
 int run_list(struct invocation *invocation, const struct arguments *arguments);
 
 /* transaction.c */

@@ -25,10 +25,9 @@ const char *selection_check(const struct arguments *arguments) {
     return NULL;
 }
 
-/* Returns the literal prefix that all patterns share. Reading only that range is faster, and may be
- * all that the user's roles allow. */
-static struct bytes common_start(const struct word_list *patterns) {
-    const char *first = patterns->words[0];
+struct bytes selection_start_of_patterns(const struct arguments *arguments) {
+    const struct word_list *patterns = &arguments->match;
+    const char *first = patterns->count > 0 ? patterns->words[0] : "";
     size_t size = strcspn(first, "*?[\\");
 
     for (size_t i = 1; i < patterns->count; i++)
@@ -41,12 +40,47 @@ struct bytes selection_prefix(const struct arguments *arguments) {
     const char *prefix = selection_key(arguments) ?: arguments->prefix;
 
     return prefix ? (struct bytes){(const uint8_t *)prefix, strlen(prefix)}
-                  : common_start(&arguments->match);
+                  : selection_start_of_patterns(arguments);
 }
 
 static bool matches_any(const struct word_list *patterns, const char *key) {
     for (size_t i = 0; i < patterns->count; i++)
         if (fnmatch(patterns->words[i], key, 0) == 0)
+            return true;
+    return false;
+}
+
+/* fnmatch() would stop at a NUL, so replace each NUL with 0xff, which never occurs in UTF-8. */
+static char *text_to_match(struct bytes key) {
+    char *text = xcalloc(key.size + 1, 1);
+
+    for (size_t i = 0; i < key.size; i++)
+        text[i] = (char)(key.data[i] ?: 0xff);
+    return text;
+}
+
+bool selection_matches(const struct arguments *arguments, struct bytes key) {
+    _cleanup_free_ char *text = NULL;
+
+    if (arguments->match.count + arguments->exclude.count == 0)
+        return true;
+    text = text_to_match(key);
+    return (arguments->match.count == 0 || matches_any(&arguments->match, text)) &&
+           !matches_any(&arguments->exclude, text);
+}
+
+static bool ends_with_wildcard(const char *pattern) {
+    const size_t length = strlen(pattern);
+
+    return pattern[length - 1] == '*' && (length == 1 || pattern[length - 2] != '\\');
+}
+
+bool selection_excludes_all(const struct arguments *arguments, struct bytes prefix) {
+    _cleanup_free_ char *text = text_to_match(prefix);
+
+    for (size_t i = 0; i < arguments->exclude.count; i++)
+        if (ends_with_wildcard(arguments->exclude.words[i]) &&
+            fnmatch(arguments->exclude.words[i], text, 0) == 0)
             return true;
     return false;
 }
@@ -58,8 +92,6 @@ static bool is_rollout_record(struct bytes key) {
 }
 
 bool selection_contains(const struct arguments *arguments, struct bytes key) {
-    _cleanup_free_ char *text = NULL;
-
     if (selection_key(arguments))
         return key.size == strlen(selection_key(arguments));
     /* A selection without a prefix leaves out the records of rollouts. A revert of all keys must
@@ -72,12 +104,7 @@ bool selection_contains(const struct arguments *arguments, struct bytes key) {
         return true;
     /* The marker of an unfinished push or revert is selected if its folder is. */
     key.size = unfinished_folder_size(key) ?: key.size;
-    /* fnmatch() would stop at a NUL, so replace each NUL with 0xff, which never occurs in UTF-8. */
-    text = xcalloc(key.size + 1, 1);
-    for (size_t i = 0; i < key.size; i++)
-        text[i] = (char)(key.data[i] ?: 0xff);
-    return (arguments->match.count == 0 || matches_any(&arguments->match, text)) &&
-           !matches_any(&arguments->exclude, text);
+    return selection_matches(arguments, key);
 }
 
 const char *selection_explain_empty(const struct arguments *arguments) {

@@ -12,6 +12,13 @@ const char *selection_key(const struct arguments *arguments);
 struct bytes selection_prefix(const struct arguments *arguments);
 /* Returns whether a key is selected. The key must start with selection_prefix(). */
 bool selection_contains(const struct arguments *arguments, struct bytes key);
+/* Returns the literal prefix that all patterns of --match share. Reading only that range is faster,
+ * and may be all that the user's roles allow. */
+struct bytes selection_start_of_patterns(const struct arguments *arguments);
+/* Returns whether --match and --exclude alone would select the key. */
+bool selection_matches(const struct arguments *arguments, struct bytes key);
+/* Returns true only if --exclude leaves out every key that starts with the prefix. */
+bool selection_excludes_all(const struct arguments *arguments, struct bytes prefix);
 /* Returns a message for the user that no key is selected, with the likely cause. */
 const char *selection_explain_empty(const struct arguments *arguments);
 /* Returns the command line's KEY, --prefix, --match and --exclude arguments, quoted for a shell, in

@@ -20,38 +20,91 @@ __raftkvctl_verbs() {
         awk 'NR == 1 && !/ (COMMAND \[|ACTION)/ || /^(Options|Examples):/ { exit } /^  [a-z]/ && !seen[$1]++ { print $1 }'
 }
 
-# Lists the first column of a command's output. $route holds the options that select the node.
+# Runs a command against the cluster, without any prompt and for less than a second. $route holds the options that
+# select the node and the user.
+__raftkvctl_ask() {
+    timeout --foreground --signal=KILL 0.9 raftkvctl "${route[@]}" --no-ask-password "$@" < /dev/null 2> /dev/null
+}
+
+# Lists the first column of a command's output.
 __raftkvctl_listed() {
-    # Without a user, there is no password prompt. awk drops the "Cluster ID, ..." line after the members, and
-    # any word that compgen would expand.
-    RAFTKV_USER='' raftkvctl "${route[@]}" --timeout=1 "$@" 2> /dev/null |
-        awk 'NR > 1 && $2 !~ /,$/ && $1 ~ /^[[:alnum:]_.:@+-]+$/ { print $1 }'
+    # awk drops the "Cluster ID, ..." line after the members, and any word that compgen would expand.
+    __raftkvctl_ask "$@" | awk 'NR > 1 && $2 !~ /,$/ && $1 ~ /^[[:alnum:]_.:@+-]+$/ { print $1 }'
+}
+
+# Splits the line up to the cursor into $line, and removes the quotes without expanding anything. COMP_WORDS would
+# not do: it keeps the quotes, and splits a word at "=", ":" and "@". $quote is the quote that is still open, and
+# $escape a backslash that lacks its character.
+__raftkvctl_split() {
+    local rest=${COMP_LINE:0:COMP_POINT} word='' started='' part
+    while [ -n "$rest" ]; do
+        part=${rest%%[[:space:]\\\'\"]*}
+        part=${part:-${rest:0:1}}
+        rest=${rest:${#part}}
+        if [ -n "$escape" ]; then
+            [[ -z $quote || $part == [\\\"\$\`]* ]] || word+=$escape
+            word+=$part escape=
+        elif [[ $part == \\ && $quote != \' ]]; then
+            escape=$part
+        elif [[ $part == "$quote" ]]; then
+            quote=
+        elif [[ -z $quote && $part == [\'\"] ]]; then
+            quote=$part
+        elif [[ -z $quote && $part == [[:space:]] ]]; then
+            [ -z "$started" ] || line+=("$word")
+            word='' started=
+            continue
+        else
+            word+=$part
+        fi
+        started=yes
+    done
+    line+=("$word")
+}
+
+# Offers the keys and folders of one level that start with $1. $2 is the end of the word as it was typed, which
+# bash replaces. Each reply is that text and the quoted rest of a key, so no key is ever expanded.
+__raftkvctl_keys() {
+    local typed=${2%"$escape"} most=1000 listed keys=() key rest
+    listed=$(__raftkvctl_ask list --stale --keys-only --depth=1 --limit=$((most + 1)) -- "$1") || return 0
+    [ -z "$listed" ] || mapfile -t keys <<< "$listed"
+    for key in "${keys[@]}"; do
+        # Skip keys that are not text, and those that would be taken for an option or for a typed quote.
+        [[ ${key//\\\\/} != *\\* && ($key != -* || -n $1) ]] || continue
+        key=${key//\\\\/\\}
+        rest=${key:${#1}}
+        case $quote in
+        \') [[ $rest != *\'* ]] || continue ;;
+        \")
+            [[ $rest != *[\"!]* ]] || continue
+            rest=${rest//\\/\\\\} rest=${rest//\$/\\\$} rest=${rest//\`/\\\`}
+            ;;
+        *) [ -z "$rest" ] || printf -v rest %q "$rest" ;;
+        esac
+        COMPREPLY+=("$typed$rest")
+    done
+    # bash inserts what all replies have in common, which the keys beyond the limit may lack.
+    ((${#keys[@]} <= most)) || COMPREPLY+=("$typed")
+    [[ ${COMPREPLY[0]-} != */ ]] || compopt -o nospace
 }
 
 _raftkvctl() {
-    local line=() route=() positional=() offer=() glue='' word global options i
+    local line=() route=() positional=() offer=() quote='' escape='' dashes='' word global options i
 
-    # bash splits --option=host:port at "=" and ":"; put it together again.
-    for word in "${COMP_WORDS[@]:0:COMP_CWORD+1}"; do
-        if [[ $word == [=:]* && ${#line[@]} -gt 0 ]]; then
-            line[-1]+=$word glue=yes
-        elif [ -n "$glue" ]; then
-            line[-1]+=$word glue=
-        else
-            line+=("$word")
-        fi
-    done
-
+    COMPREPLY=()
+    __raftkvctl_split
     global=$(__raftkvctl_options)
     options=$global
     for ((i = 1; i < ${#line[@]}; i++)); do
         word=${line[i]}
         [ "$word" != -o ] || word=--output
         # The value of an option may be a word of its own.
-        [[ $word == --* && $options == *"$word="* ]] && ((i + 1 < ${#line[@]})) && word+="=${line[++i]}"
+        [[ $word == --* && $options == *"$word="* ]] && ((i + 1 < ${#line[@]})) && word+="=${line[++i]/#\~\//$HOME/}"
         ((i + 1 < ${#line[@]})) || break
         case $word in
-        --endpoints=* | --bus=* | --node=* | --config=* | --cluster=*) route+=("$word") ;;
+        --) dashes=yes ;;
+        --output=*) ;;
+        --*=*) [[ $'\n'$global != *$'\n'"${word%%=*}="* ]] || route+=("$word") ;;
         -*) ;;
         *)
             positional+=("$word")
@@ -60,7 +113,7 @@ _raftkvctl() {
         esac
     done
 
-    case $word in
+    case $dashes$word in
     --*=*)
         case $(grep -F -e "${word%%=*}=" <<< "$options") in
         *=FORMAT) offer=(-W 'table json') ;;
@@ -68,11 +121,22 @@ _raftkvctl() {
         *=PATH | *=FILE) offer=(-f) ;;
         *=DIR) offer=(-d) ;;
         --*cluster=NAME) offer=(-W "$(__raftkvctl_clusters)") ;;
+        *=KEY | *=PREFIX)
+            __raftkvctl_keys "${word#*=}" "$2"
+            return
+            ;;
         esac
         word=${word#*=}
         ;;
     -*) offer=(-W "$(grep -o '^[^=]*=\?' <<< "$options")") ;;
     *)
+        case ${positional[0]-}:${#positional[@]}:$dashes in
+        get:1:* | put:1:* | edit:1:* | delete:1:* | list:1:* | history:1:* | diff:1:* | revert:1:* | usage:1:* | \
+            rollout:1:* | pull:1:* | push:2:* | watch:*:)
+            __raftkvctl_keys "$word" "$2"
+            return
+            ;;
+        esac
         word=${COMP_WORDS[COMP_CWORD]}
         case ${positional[*]} in
         '' | help) offer=(-W "$(__raftkvctl_verbs)") ;;

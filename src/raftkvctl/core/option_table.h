@@ -45,6 +45,10 @@ OPTION(OPTION_CONFIG, const char *, config, parse_path, "config", "FILE",
        "Read this configuration, or none (default: $RAFTKV_CONFIG, or /etc/raftkv/client.conf and "
        "~/.config/raftkv/client.conf)",
        .exact = true, .repeat = REPEAT_OVERRIDES)
+OPTION(OPTION_NO_PAGER, bool, no_pager, parse_flag, "no-pager", NULL,
+       "Do not send long output through a pager", .exact = true)
+OPTION(OPTION_NO_ASK_PASSWORD, bool, no_ask_password, parse_flag, "no-ask-password", NULL,
+       "Fail instead of prompting for the login password, also through polkit", .exact = true)
 OPTION(OPTION_HELP, bool, help, parse_flag, "help", NULL, "Show this help", .letter = 'h')
 OPTION(OPTION_VERSION, bool, version, parse_flag, "version", NULL, "Show the version")
 
@@ -101,6 +105,8 @@ OPTION(OPTION_PREFIX, const char *, prefix, parse_text, "prefix", "PREFIX",
        "Select all keys that start with this prefix")
 OPTION(OPTION_TO, const char *, to, parse_text, "to", "KEY", "End of the key range (exclusive)")
 OPTION(OPTION_REVERSE, bool, reverse, parse_flag, "reverse", NULL, "List in descending order")
+OPTION(OPTION_LIST_DEPTH, uint64_t, list_depth, parse_number, "depth", "NUMBER",
+       "Show this many levels, with folders in place of deeper keys", .repeat = REPEAT_OVERRIDES)
 OPTION(OPTION_COUNT_KEYS, bool, count, parse_flag, "count", NULL, "Print only the number of keys")
 OPTION(OPTION_MIN_REVISION, uint64_t, min_revision, parse_number, "min-revision", "REVISION",
        "Wait until the node has applied this revision", .repeat = REPEAT_OVERRIDES)

@@ -57,6 +57,7 @@ enum command_flag {
     COMMAND_TAKES_VALUE = 1 << 8, /* its second argument is a value, which may be secret */
     COMMAND_DEPLOYS = 1 << 9,     /* it installs what it reads on this machine */
     COMMAND_HASHES = 1 << 10,     /* it computes the versions of directories, with OpenSSL */
+    COMMAND_PAGED = 1 << 11,      /* it only prints, and its output may be long */
     COMMAND_NAMES_CLUSTER = 1 << 15, /* --cluster= is the name of a cluster that it adds */
 };
 

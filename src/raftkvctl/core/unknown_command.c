@@ -73,7 +73,6 @@ bool etcdctl_name_report(const char *command, const char *action) {
  * suggest a command that does the opposite. */
 static const char *advice_for_task(const char *name) {
     static const char *const tasks[][2] = {
-        {"edit", USE("get") ", and then \"put\" with the new value"},
         {"export", USE("list --output=json") " or \"backup FILE\""},
         {"restore", USE("revert") " for keys, or \"init --restore=FILE\" for a cluster"},
         {"unlock",

@@ -196,7 +196,7 @@ static int prepare_call(struct bus_transport *t, const Raftkv__V1__Request *requ
     int r = t->bus ? 0 : bus_connect(t->address, t->deadline, &t->bus, failure);
 
     if (r == 0)
-        r = bus_call_new(t->bus, t->destination, request, m, failure);
+        r = bus_call_new(t->bus, t->destination, request, t->base.login, m, failure);
     if (r != 0)
         return r;
     if (transport_left(t->deadline) == 0) {

@@ -59,8 +59,8 @@ static int new_operation_call(sd_bus *bus, const char *destination,
     return r < 0 ? r : sd_bus_message_append(*m, "s", OPERATION);
 }
 
-int bus_call_new(sd_bus *bus, const char *destination, const Request *request, sd_bus_message **ret,
-                 struct failure *failure) {
+int bus_call_new(sd_bus *bus, const char *destination, const Request *request,
+                 const struct login *login, sd_bus_message **ret, struct failure *failure) {
     sd_bus_message *m = NULL;
     int r;
 
@@ -74,7 +74,7 @@ int bus_call_new(sd_bus *bus, const char *destination, const Request *request, s
         r = new_mapped_call(bus, destination, request, bus_method_of(request), &m);
     /* Where polkit decides, a person may be asked to authenticate. */
     if (r >= 0)
-        r = sd_bus_message_set_allow_interactive_authorization(m, true);
+        r = sd_bus_message_set_allow_interactive_authorization(m, !login || !login->never_prompts);
     if (r < 0) {
         failure_set(failure, ERROR_UNAVAILABLE, "Cannot create the D-Bus call: %s.", strerror(-r));
         sd_bus_message_unref(m);

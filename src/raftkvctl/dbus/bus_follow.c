@@ -204,7 +204,7 @@ static int make_watch(struct bus_follow *f) {
     position_resume(&f->position);
     if (f->position.next > 0)
         request->watch->from_revision = f->position.next;
-    r = bus_call_new(f->bus, f->destination, request, &call, f->failure);
+    r = bus_call_new(f->bus, f->destination, request, &f->follow->route->login, &call, f->failure);
     if (r == 0)
         r = ask(f, call, f->turn_ms, &reply);
     if (r != 0)

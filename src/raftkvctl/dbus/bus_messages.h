@@ -25,10 +25,10 @@ enum error_code bus_error_code(const char *name);
 
 /*
  * Makes the method call for a request; a negative errno with a failure where that fails. To cancel
- * an operation replies nothing: to show it is a call of its own.
+ * an operation replies nothing: to show it is a call of its own. `login` may be NULL.
  */
 int bus_call_new(sd_bus *bus, const char *destination, const Raftkv__V1__Request *request,
-                 sd_bus_message **ret, struct failure *failure);
+                 const struct login *login, sd_bus_message **ret, struct failure *failure);
 
 /* The method that bus_call_new() calls, or NULL for the requests about operations. */
 const struct mapped_method *bus_method_of(const Raftkv__V1__Request *request);

@@ -11,11 +11,12 @@
  *             or null
  *   get      {"key", "value", "create_revision", "modify_revision", "version", "revision"}, and of
  *             a key that a lease deletes "lease", here and wherever a key is shown so
+ *   edit     {"revision", "changed"}
  *   delete   {"revision", "existed"}, with --previous as put; of a range {"revision", "deleted",
  *             "at_least": true if the time was too short to count all of them}
  *   list     {"items": [as get, without "revision"; no value with --keys-only], "revision", "more",
  *             and if there is more "next": the key that --from= takes for the next page, or --to=
- *             with --reverse}
+ *             with --reverse}; with --depth, an item may be {"folder"}
  *   list --count                             {"count", "revision"}
  *   txn      {"revision", "succeeded", "failed_compare" unless succeeded: the first that did not
  *             hold, from 0, "results": [{"get": as get, or null}, {"put": as put} ...]}
@@ -199,6 +200,11 @@ void output_list_open_table(struct output_list *list, const char *const *headers
 /* Mentions --full if a value was shortened, and frees the table, if any. */
 void output_list_close_table(struct output_list *list);
 void output_list_begin(struct output_list *list, const struct output *output, bool keys_only);
+void output_list_key(struct output_list *list, const Raftkv__V1__KeyValue *item);
+void output_list_folder(struct output_list *list, struct bytes name);
+/* Prints the rows that a table has collected from those two functions. */
+void output_list_flush(struct output_list *list);
+/* Prints all keys of the page. */
 void output_list_page(struct output_list *list, const Raftkv__V1__ListResponse *page);
 /* `more`: the list was cut at a limit, and there are further items. `next`: the key with which the
  * next page is asked for; NULL: not known. `option`: which takes it, "--from" or "--to". */

@@ -4,6 +4,7 @@
 #include "base/memory.h"
 #include "base/shell.h"
 #include "base/utf8.h"
+#include "proto/bytes.h"
 #include "raftkvctl/output/json.h"
 #include "raftkvctl/output/output.h"
 #include "raftkvctl/output/text.h"
@@ -140,30 +141,50 @@ static void print_key(const struct output *output, const ProtobufCBinaryData *ke
     fprintf(output->file, "%s\n", text);
 }
 
-void output_list_page(struct output_list *list, const Raftkv__V1__ListResponse *page) {
-    for (size_t i = 0; i < page->n_items; i++) {
-        const Raftkv__V1__KeyValue *item = page->items[i];
+void output_list_key(struct output_list *list, const Raftkv__V1__KeyValue *item) {
+    if (list->output->json) {
+        struct json_object *object = json_item(item, !list->keys_only);
 
-        if (list->output->json) {
-            struct json_object *object = json_item(item, !list->keys_only);
-
-            if (list->describe)
-                list->describe(list->data, (struct bytes){item->key.data, item->key.len}, object);
-            json_array_print(list->output, &list->array, "items", object);
-            continue;
-        }
-        if (!list->table) {
-            print_key(list->output, &item->key);
-            continue;
-        }
+        if (list->describe)
+            list->describe(list->data, bytes_in(item->key), object);
+        json_array_print(list->output, &list->array, "items", object);
+    } else if (!list->table) {
+        print_key(list->output, &item->key);
+    } else {
         table_add(list->table, text_escape(item->key.data, item->key.len));
         table_add_number(list->table, item->modify_revision, 0);
         table_add_number(list->table, item->version, 0);
         if (!list->keys_only)
             table_add(list->table, text_escape(item->value.data, item->value.len));
     }
+}
+
+void output_list_folder(struct output_list *list, struct bytes name) {
+    const ProtobufCBinaryData folder = bytes_field(name.data, name.size);
+
+    if (list->output->json) {
+        struct json_object *object = json_object_new_object();
+
+        json_add_bytes(object, "folder", &folder);
+        json_array_print(list->output, &list->array, "items", object);
+    } else if (!list->table) {
+        print_key(list->output, &folder);
+    } else {
+        table_add(list->table, text_escape(name.data, name.size));
+        for (int cells = list->keys_only ? 2 : 3; cells > 0; cells--)
+            table_add(list->table, xstrdup("-"));
+    }
+}
+
+void output_list_flush(struct output_list *list) {
     if (list->table)
         table_print(list->table, list->output->file, list->output->color);
+}
+
+void output_list_page(struct output_list *list, const Raftkv__V1__ListResponse *page) {
+    for (size_t i = 0; i < page->n_items; i++)
+        output_list_key(list, page->items[i]);
+    output_list_flush(list);
 }
 
 static void print_next(const struct output *output, const ProtobufCBinaryData *key) {

@@ -279,6 +279,11 @@ void progress_init(void) {
     atexit(restore_streams);
 }
 
+void progress_disable(void) {
+    progress_end();
+    line.enabled = false;
+}
+
 bool progress_is_enabled(void) {
     return line.enabled;
 }

@@ -13,6 +13,8 @@
 /* Call once, before any output. It may replace stdout and stderr until the process exits. */
 void progress_init(void);
 bool progress_is_enabled(void);
+/* Ends the line for good, because another program takes over the terminal. */
+void progress_disable(void);
 
 /* Starts or updates the task. `total` is 0 if unknown. The strings are copied and escaped. */
 void progress_count(const char *phase, uint64_t done, uint64_t total, const char *unit);

@@ -69,12 +69,18 @@ static int deliver(struct spooled_stream *stream) {
     return r;
 }
 
+static bool has_reader(const struct spooled_stream *stream) {
+    return poll(&(struct pollfd){stream->target, 0, 0}, 1, 0) <= 0;
+}
+
 static ssize_t on_write(void *data, const char *text, size_t size) {
     struct spooled_stream *stream = data;
     struct bytes rest = {(const uint8_t *)text, size};
     int r = write_promptly(stream, &rest);
 
-    if (r == 0 && rest.size > 0 && (stream->cannot_spool || !spool(stream, rest))) {
+    /* Without a reader, the write fails at once, and so spares the writer the rest of its work. */
+    if (r == 0 && rest.size > 0 &&
+        (stream->cannot_spool || !has_reader(stream) || !spool(stream, rest))) {
         stream->cannot_spool = true;
         r = deliver(stream) ?: fd_write(stream->target, rest);
     }

@@ -222,3 +222,113 @@ void unified_print(const struct output *output, struct bytes before, struct byte
         print_hunk(output, &a, &b, start, (struct position){at.x - omitted, at.y - omitted});
     }
 }
+
+/* ---- merging ---- */
+
+#define MARKER_YOURS "<<<<<<< yours\n"
+#define MARKER_MIDDLE "=======\n"
+#define MARKER_THEIRS ">>>>>>> theirs\n"
+
+/* The changes from the base to another text, and the next line of that text. */
+struct change {
+    struct lines base, text;
+    long at;
+};
+
+static void change_deinit(struct change *change) {
+    lines_deinit(&change->base);
+    lines_deinit(&change->text);
+}
+
+static struct change change_between(const struct buffer *base, const struct buffer *text) {
+    struct change change = {lines_of(buffer_bytes(base), false),
+                            lines_of(buffer_bytes(text), false), 0};
+
+    mark_changes(&change.base, &change.text);
+    return change;
+}
+
+static struct bytes lines_between(const struct lines *lines, long first, long end) {
+    return (struct bytes){lines->data + lines->starts[first],
+                          lines->starts[end] - lines->starts[first]};
+}
+
+/* Advances from this line of the base to the next one that both changes keep, or to the end.
+ * Returns its number. */
+static long skip_changed(struct change *a, struct change *b, long line) {
+    for (;; line++) {
+        while (a->text.changed[a->at])
+            a->at++;
+        while (b->text.changed[b->at])
+            b->at++;
+        if (!a->base.changed[line] && !b->base.changed[line])
+            return line;
+        a->at += !a->base.changed[line];
+        b->at += !b->base.changed[line];
+    }
+}
+
+static void merge_part(struct bytes base, struct bytes yours, struct bytes theirs,
+                       struct buffer *ret) {
+    if (bytes_compare(yours, base) == 0) {
+        buffer_append(ret, theirs.data, theirs.size);
+    } else if (bytes_compare(theirs, base) == 0 || bytes_compare(theirs, yours) == 0) {
+        buffer_append(ret, yours.data, yours.size);
+    } else {
+        buffer_append_text(ret, MARKER_YOURS);
+        buffer_append(ret, yours.data, yours.size);
+        buffer_append_text(ret, MARKER_MIDDLE);
+        buffer_append(ret, theirs.data, theirs.size);
+        buffer_append_text(ret, MARKER_THEIRS);
+    }
+}
+
+static struct buffer with_newline(struct bytes text) {
+    struct buffer copy = BUFFER_NULL;
+
+    buffer_set(&copy, text);
+    buffer_append_text(&copy, "\n");
+    return copy;
+}
+
+/* Each text gets one more newline, which the result loses again. A final newline is then an empty
+ * last line, and is merged like any other. */
+void unified_merge(struct bytes base, struct bytes yours, struct bytes theirs, struct buffer *ret) {
+    _cleanup_(buffer_deinit) struct buffer of_base = with_newline(base);
+    _cleanup_(buffer_deinit) struct buffer of_yours = with_newline(yours);
+    _cleanup_(buffer_deinit) struct buffer of_theirs = with_newline(theirs);
+    _cleanup_(change_deinit) struct change a = change_between(&of_base, &of_yours);
+    _cleanup_(change_deinit) struct change b = change_between(&of_base, &of_theirs);
+    const size_t start = ret->size;
+
+    for (long line = 0;; line++, a.at++, b.at++) {
+        const long first = line, first_of_a = a.at, first_of_b = b.at;
+        struct bytes kept;
+
+        line = skip_changed(&a, &b, line);
+        merge_part(lines_between(&a.base, first, line), lines_between(&a.text, first_of_a, a.at),
+                   lines_between(&b.text, first_of_b, b.at), ret);
+        if (line == a.base.count)
+            break;
+        kept = line_at(&a.base, line, true);
+        buffer_append(ret, kept.data, kept.size);
+    }
+    ret->size -= ret->size > start;
+}
+
+static bool is_marker(struct bytes line, const char *marker) {
+    return line.size + 1 == strlen(marker) && memcmp(line.data, marker, line.size) == 0;
+}
+
+bool unified_has_markers(struct bytes text) {
+    _cleanup_(lines_deinit) struct lines lines = lines_of(text, false);
+
+    for (long i = 0; i < lines.count; i++) {
+        struct bytes line = line_at(&lines, i, false);
+
+        line.size -= line.size > 0 && line.data[line.size - 1] == '\r';
+        if (is_marker(line, MARKER_YOURS) || is_marker(line, MARKER_THEIRS))
+            return true;
+    }
+    return false;
+}

@@ -90,6 +90,8 @@ static int choose_user(struct invocation *invocation, const struct arguments *ar
     if (!route->password_file &&
         client_options_password_file(settings, user, &route->password_file, &failure) != 0)
         return fail_local(invocation, "%s", failure.message);
+    if (!route->password_file && arguments->no_ask_password)
+        return fail_usage(invocation, "With --no-ask-password, a login needs --password-file.");
     return invocation_read_password(invocation, user, route->password_file, &route->login.password);
 }
 
@@ -186,6 +188,7 @@ static int resolve(struct invocation *invocation, struct arguments *arguments,
 
     route->config = arguments->config;
     route->login.tls = arguments->tls;
+    route->login.never_prompts = arguments->no_ask_password;
     if (arguments->flags & COMMAND_LOCAL)
         return resolve_local_command(invocation, arguments, route);
     if (arguments->bus) {

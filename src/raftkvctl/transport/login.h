@@ -16,6 +16,7 @@ struct login {
     /* A client normally refuses a cluster that has been replaced by one restored from a backup.
      * This flag lets it connect anyway, for commands that work on this machine's own node. */
     bool accepts_replaced;
+    bool never_prompts; /* over D-Bus: polkit must not ask for a password */
     struct tls_choice tls;
     /* Gives the client a temporary certificate that exists only in memory. May be NULL. */
     void (*certify)(const struct login *login, struct raftkv_client *client);

@@ -55,7 +55,8 @@ class Bash(Completer):
         line = " ".join(shlex.quote(word) for word in split)
         script, function = COMPLETIONS[words[0]] / f"{words[0]}.bash", "_" + words[0].replace("-", "_")
         command = f"compopt() {{ :; }}; . {shlex.quote(str(script))}; "
-        command += f"COMP_WORDS=({line}); COMP_CWORD={len(split) - 1}; {function}; "
+        command += f"COMP_LINE={shlex.quote(' '.join(words))}; COMP_POINT=${{#COMP_LINE}}; "
+        command += f"COMP_WORDS=({line}); COMP_CWORD={len(split) - 1}; {function} {words[0]} {shlex.quote(split[-1])}; "
         result = run("bash", "-c", command + 'printf "%s\\n" "${COMPREPLY[@]}"', variables=self.variables)
         assert result.returncode == 0 and not result.stderr, result.stderr
         return result.stdout.split()

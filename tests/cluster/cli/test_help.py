@@ -47,11 +47,12 @@ def test_the_examples_about_keys_run_in_order(cluster, tmp_path):
         ("stauts", '"status"'),
         ("stat", '"status" or "stats"'),
         ("lsit", '"list"'),
+        ("exit", '"edit"'),
         ("add_voter a b", '"add-voter"'),
         ("transfer", '"transfer-leadership"'),
         ("help helth", '"health"'),
         ("certficat", '"certificate"'),
-        *((word, None) for word in "frobnicate export edit exit unlock uninvite save report login".split()),
+        *((word, None) for word in "frobnicate export unlock uninvite save report login".split()),
     ],
 )
 def test_a_mistyped_command_gets_a_suggestion(line, suggestion):

@@ -88,6 +88,11 @@ class Model:
         self.ctl("put", key, "put")
         self.files[key] = "put", self.files[key][1]
 
+    def step_edit_keeps_the_mode(self):
+        key = self.special_key()
+        self.ctl("edit", key, variables={"VISUAL": "sed -i s/^/2/", "TMPDIR": str(self.directory)})
+        self.files[key] = "2" + self.files[key][0], self.files[key][1]
+
     def step_delete_key(self):
         key = self.special_key()
         assert self.ctl("delete", key).stdout == "deleted\n"

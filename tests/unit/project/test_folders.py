@@ -29,7 +29,9 @@ def faults_of_client(client):
 
 
 def faults_of_libraft(sources):
-    private = re.compile(r"raft(\.|->)(\w+_state|trail|snapshot|election_timer_start|last_stored|[\w.]+ = )")
+    private = re.compile(
+        r"(?<!d)raft(\.|->)(\w+_state|trail|snapshot|election_timer_start|last_stored|[\w.]+ = )"
+    )
     for file in sources.rglob("*.[ch]"):
         if file.name != "libraft.h" and private.search(file.read_text()):
             yield f"{file} uses libraft's internals, which only src/raft/libraft.h may"
