@@ -44,8 +44,8 @@ const struct command commands[] = {
     {"init", "", "Create a cluster on this machine",
      "Sets up the first node of a cluster, with TLS and access control. Creates a CA, certificates "
      "for the node and for you as the user admin, and /etc/raftkv/NAME.conf, and enables the "
-     "node's unit and a daily backup. Run it as root. It can be repeated after an interruption. It needs --force "
-     "if another cluster still counts this machine as a member.\n\n"
+     "node's unit and a daily backup. Run it as root. It can be repeated after an interruption. It "
+     "needs --force if another cluster still counts this machine as a member.\n\n"
      "The name and address default to this machine's. Others connect to the first --address.\n\n"
      "With --restore, the cluster starts with the data of a backup or an archive; - is standard "
      "input. With the saved CA in --authority, applications keep their certificates. --force sets "
@@ -62,7 +62,8 @@ const struct command commands[] = {
     {"invite", "[NAME]", "Print a token for a new node or user",
      "Invites the node NAME, or with --user a person or an application, and prints a token for "
      "\"raftkvctl join\". The token works once; keep it secret until then. A user is created if "
-     "necessary, and gets the roles when the token is used. To log in with a password, put --user before the command.",
+     "necessary, and gets the roles when the token is used. To log in with a password, put --user "
+     "before the command.",
      OPTIONS(OPTION_INVITEE, OPTION_ROLE, OPTION_TTL), 0, 1, run_invite, GROUP_SETUP,
      .examples = "raftkvctl invite db-2\n"
                  "raftkvctl invite db-3 --ttl=10min | ssh db-3 raftkvctl join -\n"
@@ -89,8 +90,8 @@ const struct command commands[] = {
     {"leave", "", "Undo init or join on this machine",
      "Asks for confirmation, removes this machine's node from its cluster, and disables its units. "
      "It then deletes the node's data, daily backups, configuration and key, the copy of the CA, "
-     "and your certificate for that cluster. Run it as root, also after \"member remove\". The last member, "
-     "or one that cannot reach its cluster, needs --force.\n\n"
+     "and your certificate for that cluster. Run it as root, also after \"member remove\". The "
+     "last member, or one that cannot reach its cluster, needs --force.\n\n"
      "Without a node, or with only --directory or --cluster, it deletes a user's key and "
      "certificate.",
      OPTIONS(OPTION_NODE_NAME, OPTION_DIRECTORY, OPTION_YES, OPTION_FORCE), 0, 0, run_leave,
@@ -218,10 +219,10 @@ const struct command commands[] = {
                  "raftkvctl watch --prefix=app/ --initial --batch=3 -- ./write-config",
      .flags = COMMAND_ANY_MEMBER | COMMAND_KEEPS_RUNNING},
     {"push", "DIRECTORY PREFIX", "Store a directory as keys",
-     "Makes the keys below PREFIX equal to the files in DIRECTORY, and writes only the differences. "
-     "Private and executable files stay so after a pull. "
-     "It leaves out .git, and leaves keys with a lease alone. Shows a summary and asks before it "
-     "writes, and prints how to undo the result. A pull never takes a part of a push.",
+     "Makes the keys below PREFIX equal to the files in DIRECTORY, and writes only the "
+     "differences. Private and executable files stay so after a pull. It leaves out .git, and "
+     "leaves keys with a lease alone. Shows a summary and asks before it writes, and prints how to "
+     "undo the result. A pull never takes a part of a push.",
      OPTIONS(OPTION_EXCLUDE, OPTION_DEREFERENCE, OPTION_DIFF, OPTION_DRY_RUN, OPTION_YES, OPTION_WAIT),
      2, 2, run_push, GROUP_KEYS,
      .examples = "raftkvctl push ./sites nginx/\n"
@@ -243,8 +244,8 @@ const struct command commands[] = {
      .variant = {OPTION_FOLLOW, COMMAND_ANY_MEMBER | COMMAND_NEEDS_TCP | COMMAND_KEEPS_RUNNING | COMMAND_HASHES}},
     {"rollout", "[PREFIX]", "Show which machines have a push",
      "Shows who pushed last, and the report of each machine that runs pull --follow: its version, "
-     "its state, and why it is stuck. The exit status is 0 if all running machines have the current "
-     "version, 6 if not, and 12 if none is running.",
+     "its state, and why it is stuck. The exit status is 0 if all running machines have the "
+     "current version, 6 if not, and 12 if none is running.",
      OPTIONS(OPTION_RETRY_ROLLOUT, OPTION_FORGET), 0, 1, run_rollout, GROUP_KEYS,
      .examples = "raftkvctl rollout nginx/\n"
                  "raftkvctl rollout nginx/ --retry\n"
@@ -266,7 +267,8 @@ const struct command commands[] = {
      "point is a revision or a time, and --to defaults to now. Text values are shown as a unified "
      "diff. With --source, the old keys come from a backup, an archive or a JSON export, and with "
      "--source-cluster from another cluster. An archive or that cluster is read at --from, and an "
-     "archive also at --to if that is given. The exit status is 6 if there are differences.",
+     "archive also at --to if that is given. The exit status is 6 if a value or the mode of a "
+     "pushed file differs.",
      OPTIONS(OPTION_PREFIX, OPTION_MATCH, OPTION_EXCLUDE, OPTION_FROM_POINT, OPTION_TO_POINT,
              OPTION_SOURCE, OPTION_SOURCE_CLUSTER, OPTION_KEYS_ONLY),
      0, 1, run_diff, GROUP_KEYS,
@@ -284,8 +286,9 @@ const struct command commands[] = {
      "prefix from staging to production. Keys with a lease are then left alone, and also with an "
      "export.\n\n"
      "Keys that are written after the summary are skipped and named; the exit status is then 7. So "
-     "are keys whose lease has ended, unless --ttl is given. Up to 500 keys and about 4 MiB are "
-     "written atomically. An interrupted revert can be repeated.",
+     "are keys whose lease has ended, unless --ttl is given. Locks and elections are left alone. "
+     "Up to 500 keys and about 4 MiB are written atomically. An interrupted revert can be "
+     "repeated.",
      OPTIONS(OPTION_PREFIX, OPTION_MATCH, OPTION_EXCLUDE, OPTION_TO_POINT, OPTION_SOURCE,
              OPTION_SOURCE_CLUSTER, OPTION_ONLY_DELETED, OPTION_REVERT_TTL, OPTION_DRY_RUN, OPTION_YES),
      0, 1, run_revert, GROUP_KEYS,
@@ -296,12 +299,12 @@ const struct command commands[] = {
      .flags = COMMAND_ANY_MEMBER},
     {"import", "[PATH]", "Import keys from a backup, a JSON file or a cluster",
      "Writes the keys in PATH (\"-\" for standard input), which is a raftkv backup, the directory "
-     "of an archive, or the output of \"raftkvctl list --output=json\", \"etcdctl get -w json\" "
-     "or \"consul kv export\". With --source-cluster, the keys come from another cluster "
-     "instead. --prefix selects some of the keys. No key is deleted; revert does that. Existing keys "
-     "are overwritten unless you pass --keep-existing, and keys that have a "
-     "lease in the input are skipped. A backup or a regular file is validated before anything is "
-     "written. An import that stops early reports what it wrote and how to resume with --skip.",
+     "of an archive, or the output of \"raftkvctl list --output=json\", \"etcdctl get -w json\" or "
+     "\"consul kv export\". With --source-cluster, the keys come from another cluster instead. "
+     "--prefix selects some of the keys. No key is deleted; revert does that. Existing keys are "
+     "overwritten unless you pass --keep-existing, and keys that have a lease in the input are "
+     "skipped; the exit status is then 7. A backup or a regular file is validated before anything "
+     "is written. An import that stops early reports what it wrote and how to resume with --skip.",
      OPTIONS(OPTION_PREFIX, OPTION_UNTIL, OPTION_KEEP_EXISTING, OPTION_DRY_RUN, OPTION_SKIP,
              OPTION_SOURCE_CLUSTER),
      0, 1, run_import, GROUP_KEYS,
@@ -494,8 +497,8 @@ const struct command commands[] = {
                  "raftkvctl certificate revoke invitation 42",
      ON_TLS_FILES, .ignored = OPTIONS(OPTIONS_ROUTE, OPTIONS_LOGIN)},
     {"certificate update-crl", "", "Add the cluster's revocations to ca.crl",
-     "Run it as root on a member before you save the CA, or before a downgrade. Members do not need "
-     "it.",
+     "Run it as root on a member before you save the CA, or before a downgrade. Members do not "
+     "need it.",
      NULL, 0, 0, run_certificate_update_crl, GROUP_ACCESS,
      .examples = "raftkvctl certificate update-crl", ON_TLS_FILES},
     {"certificate rotate", "[KEY...]", "Replace the CA of a cluster from init",
@@ -676,8 +679,8 @@ const struct command commands[] = {
     {"backup-etcd", "URL FILE", "Save a running etcd as a backup",
      "Copies all keys of the etcd at URL, with their revisions, versions and leases, into a backup "
      "for \"raftkvd --restore\". Verifies the copy. The exit status is 7 if etcd was written to "
-     "meanwhile. An etcd with logins is refused; restore its snapshot instead. --cacert, --cert and "
-     "--key are for etcd. Needs no node, and does not change etcd.",
+     "meanwhile. An etcd with logins is refused; restore its snapshot instead. --cacert, --cert "
+     "and --key are for etcd. Needs no node, and does not change etcd.",
      NULL, 2, 2, run_backup_etcd, GROUP_BACKUP,
      .examples = "raftkvctl backup-etcd http://etcd1.example:2379 etcd.raftkv\n"
                  "raftkvctl backup-etcd https://etcd1.example:2379 etcd.raftkv --cacert=ca.crt",
