@@ -117,10 +117,40 @@ static int append_array(sd_bus_message *message, const ProtobufCFieldDescriptor 
     return r < 0 ? r : sd_bus_message_close_container(message);
 }
 
+static int append_revocation(sd_bus_message *message, const Raftkv__V1__UserCertificate *entry) {
+    int r = sd_bus_message_open_container(message, SD_BUS_TYPE_ARRAY, "{sv}");
+
+    if (r >= 0)
+        r = sd_bus_message_open_container(message, SD_BUS_TYPE_DICT_ENTRY, "sv");
+    if (r >= 0)
+        r = sd_bus_message_append_basic(message, SD_BUS_TYPE_STRING, "serial");
+    if (r >= 0)
+        r = sd_bus_message_open_container(message, SD_BUS_TYPE_VARIANT, "ay");
+    if (r >= 0)
+        r = append_bytes(message, &entry->serial);
+    for (int i = 0; r >= 0 && i < 2; i++)
+        r = sd_bus_message_close_container(message);
+    if (r >= 0)
+        r = sd_bus_message_append(message, "{sv}", "revoked", "t", entry->revoked);
+    return r < 0 ? r : sd_bus_message_close_container(message);
+}
+
+/* This list may be so long that converting it field by field would hold up the node. */
+static int append_revocations(sd_bus_message *message, const Raftkv__V1__AccessResponse *access) {
+    int r = sd_bus_message_open_container(message, SD_BUS_TYPE_ARRAY, "a{sv}");
+
+    for (size_t i = 0; r >= 0 && i < access->n_revocations; i++)
+        r = append_revocation(message, access->revocations[i]);
+    return r < 0 ? r : sd_bus_message_close_container(message);
+}
+
 static int append_field(sd_bus_message *message, const ProtobufCFieldDescriptor *field,
                         const ProtobufCMessage *from, enum style style) {
     void *const *value = field_value(field, from);
 
+    if (from->descriptor == &raftkv__v1__access_response__descriptor &&
+        field->offset == offsetof(Raftkv__V1__AccessResponse, revocations))
+        return append_revocations(message, (const Raftkv__V1__AccessResponse *)from);
     if (field_is_repeated(field))
         return append_array(message, field, *value, *field_count(field, from), style);
     if (field_is_optional_tuple(field))
@@ -233,13 +263,6 @@ static int append_extra(sd_bus_message *message, unsigned extra,
     return r;
 }
 
-/* That list may be so long that the empty fields of its entries would hold up the node. */
-static bool is_revocation_list(const ProtobufCMessageDescriptor *type,
-                               const ProtobufCFieldDescriptor *field) {
-    return type == &raftkv__v1__access_response__descriptor &&
-           field->offset == offsetof(Raftkv__V1__AccessResponse, revocations);
-}
-
 /* Appends the fields as entries of the open dictionary. */
 static int append_entries(sd_bus_message *message, const ProtobufCMessage *from,
                           const char *const *allowed, enum style style) {
@@ -251,8 +274,7 @@ static int append_entries(sd_bus_message *message, const ProtobufCMessage *from,
 
         if (!field_find(type, field->name, allowed) || is_omitted(field, from, style))
             continue;
-        r = append_entry(message, field, from,
-                         is_revocation_list(type, field) ? STYLE_REQUEST : style);
+        r = append_entry(message, field, from, style);
         if (r >= 0 && field_is_item(field))
             for (unsigned extra = 0; r >= 0 && extra < ITEM_EXTRAS; extra++)
                 r = append_extra(message, extra, field, from);

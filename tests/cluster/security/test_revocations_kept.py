@@ -4,13 +4,13 @@ import json
 import random
 import shutil
 import signal
+import sys
 import time
-from pathlib import Path
 
 import pytest
 
 from lib.certificates import client_context, openssl
-from lib.cluster import environment, run
+from lib.cluster import BUILD, environment, run
 from lib.machines import add_user, form_cluster, refusal, set_up, stop
 from lib.processes import start_child
 from lib.small_disks import needs_mounts
@@ -175,19 +175,30 @@ def test_a_restore_by_hand_keeps_the_later_revocations_of_an_archive(network, di
     assert_refused(member, alice)
 
 
+def start_measured(network):
+    """Returns the only member of a cluster. Its node records the longest turn of its event loop."""
+    [member] = form_cluster(network, 1)
+    stop(member)
+    record, usual = member.directory / "turns", member.variables
+    record.write_bytes(bytes(8))
+    if not SANITIZED:
+        preload = str(BUILD / "tests/lib/programs/loop-turns.so")
+        member.variables = usual | {"LD_PRELOAD": preload, "LOOP_TURNS": str(record)}
+    member.launch(member.name)
+    member.variables = usual
+    return member
+
+
 def assert_spares_the_loop(member, action):
-    """Limits the CPU time of the node's event loop. A busy machine may spoil a try."""
-    pid = member.nodes[member.name].pid
-
-    def milliseconds():
-        return int(Path(f"/proc/{pid}/task/{pid}/schedstat").read_text().split()[0]) / 1e6
-
-    def measure():
-        before = milliseconds()
+    """Limits CPU time, which does not include the time that other processes take."""
+    with (member.directory / "turns").open("r+b", buffering=0) as record:
+        record.write(bytes(8))
         action()
-        return milliseconds() - before
-
-    assert any(measure() < 100 or SANITIZED for _ in range(3))
+        member.ok("barrier")  # so that the action's last turn has ended
+        record.seek(0)
+        milliseconds = int.from_bytes(record.read(), sys.byteorder) / 1e6
+    print(f"The longest turn took {milliseconds:.0f} ms.")
+    assert 0 < milliseconds < 100 or SANITIZED
 
 
 def fill(member, count):
@@ -206,7 +217,7 @@ def reload(member):
 
 
 def test_a_node_stays_responsive_at_the_limit(network):
-    [member] = form_cluster(network, 1)
+    member = start_measured(network)
     alice = add_user(network, member, "alice")
     member.ok("user", "set", "bob", "app")
     fill(member, LIMIT - 1)
@@ -222,7 +233,7 @@ def test_a_node_stays_responsive_at_the_limit(network):
 
 @pytest.mark.long
 def test_commands_work_at_the_limit_and_a_rotation_makes_room(network, directory):
-    [member] = form_cluster(network, 1)
+    member = start_measured(network)
     removed = add_user(network, member, "removed")
     member.ok("user", "set", "late", "app")
     fill(member, LIMIT - 1)
