@@ -417,12 +417,30 @@ static int check_key_again(struct leaving *leaving) {
     return task_check(leaving->node.task, plan.hazards);
 }
 
+/* A cluster that was restored at the same addresses does not count, because its data may be older.
+ */
+static bool own_cluster_answers(const struct leaving *leaving) {
+    const char *rest = leaving->members;
+    struct contact contact = {0};
+
+    for (; rest && address_list_next(&rest, contact.address); contact = (struct contact){0}) {
+        _cleanup_(response_free) Response *status = contact_status(&leaving->node, &contact, false);
+
+        if (status && status->status->self &&
+            status->status->self->cluster_id == leaving->node.data.cluster_id)
+            return true;
+    }
+    return false;
+}
+
 /* Call this before the removal, which changes the plan. */
-static bool expects_cluster_to_live_on(const struct new_node *node) {
+static bool expects_cluster_to_live_on(const struct leaving *leaving) {
+    const struct new_node *node = &leaving->node;
+
     if (node->plan.steps & STEP_REMOVE_MEMBER)
         return true;
     return node->survey.data == DATA_OF_REMOVED && node->survey.unfinished != SETUP_LEAVE &&
-           node->survey.key_copy != EVIDENCE_MISSING;
+           node->survey.key_copy != EVIDENCE_MISSING && own_cluster_answers(leaving);
 }
 
 static int leave_as_node(struct task *task, struct leaving *leaving) {
@@ -432,7 +450,7 @@ static int leave_as_node(struct task *task, struct leaving *leaving) {
         r = new_node_open(&leaving->node, task);
     if (r == 0)
         r = decide(leaving);
-    leaving->cluster_lives_on = expects_cluster_to_live_on(&leaving->node);
+    leaving->cluster_lives_on = r == 0 && expects_cluster_to_live_on(leaving);
     if (r == 0 && !task->arguments->yes)
         describe(leaving);
     if (r == 0)

@@ -214,3 +214,27 @@ def test_another_node_of_the_machine_keeps_the_ca_and_the_administrator(first):
     first.ok("leave", "--yes", "--name=second")
     assert names(first) == ["db-1"] and first.ok("whoami")["user"] == "admin"
     assert run("ls", first.etc).stdout.split() == ["authority", "db-1", "db-1.conf", "db-1.conf.d"]
+
+
+@pytest.mark.parametrize("cluster", ["runs", "is lost", "is restored from older data"])
+def test_a_removed_machine_deletes_its_backups_only_if_its_cluster_answers(network, cluster):
+    other = set_up(network.add(), "init")
+    other.ok("backup", other.directory / "older")
+    machine = join(other, network.add())
+    place = f"/var/backups/raftkv/{machine.name}"
+    script = f"mount -t tmpfs tmpfs /var/backups; mkdir -p {place}"
+    run(*machine.enter, "sh", "-ec", script, check=True)
+    write(machine.etc / machine.name / "default-backups")  # as join does under systemd
+    machine.ok("backup", "--keep=7", place)
+    other.ok("member", "remove", machine.name)
+    machine.wait_until_it_has_left()
+    if cluster != "runs":
+        other.stop(other.name)
+    if cluster == "is lost":
+        (machine.etc / "authority/ca.key").unlink()  # so that leave looks for no other copy of it
+    elif cluster != "runs":
+        set_up(other, "init", f"--restore={other.directory}/older", "--replace", "--force")
+    result = machine.ctl("leave", "--yes")
+    assert "Deleted the data" in result.stdout, result.stderr
+    is_kept = ".backup" in run(*machine.enter, "ls", place).stdout
+    assert is_kept == (cluster != "runs") == ("may be the last copy" in result.stdout)
