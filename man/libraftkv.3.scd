@@ -100,6 +100,12 @@ request's timeout. The client does not leave a node during a large request or re
 1,024 bytes, in case a path that drops large packets was the cause. So has a connection that is made while another one waits for its
 TLS handshake.
 
+A client leaves a silent leader sooner. If a request is unanswered for 0.1 s, and the node then sends nothing for another 0.1 s, the
+client asks a second node who leads. Two round trips are added to both times. It moves only when that node confirms a new leader. So
+within one site, a client that is waiting for the leader goes on within 0.15 s of the followers' clients, plus the time to log in with a
+password. If the question turns out to be needless, the client does not repeat it for 10 s. The longer times above apply to a client that
+has only watches, and to a leader that is cut off from the other members but still answers its clients.
+
 Requests and watches move only after such a failure, or when their connection closes. So a client on a slow line stays there, even
 if another node is faster. Its locks do not depend on that line: a renewal that is a sixth of the TTL late is repeated over a second
 connection, to whichever node with a leader answers first, and the first success counts. That connection closes when renewals have

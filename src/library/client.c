@@ -118,6 +118,7 @@ static void on_turned(struct loop *loop) {
     trials_turn(client, now);
     leader_check(client, now);
     dispatch(client);
+    second_opinion_turn(client, now);
     search_turn(client, now);
     LIST_EACH (struct connection, connection, &client->connections, entry) {
         connection_flush(connection);
@@ -336,6 +337,7 @@ struct client_status client_status(const struct raftkv_client *client) {
         .answered_at = client->answered_at,
         .address = client->current ? client->current->address : NULL,
         .connection = client->current ? client->current->number : 0,
+        .deposed = client->deposed,
         .round_trip_ms = client->current ? client->current->line.round_trip : 0,
         .unreachable = client->unreachable.message,
         .reached_node = client->reached_node,

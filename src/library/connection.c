@@ -267,6 +267,12 @@ struct tcp_info connection_tcp_info(const struct connection *connection) {
     return info;
 }
 
+int connection_queued(const struct connection *connection, unsigned long queue) {
+    int size = 0;
+
+    return ioctl(connection->source.fd, queue, &size) < 0 ? 0 : size;
+}
+
 /* Returns when the last data reached this machine. The program may have been busy since, and that
  * time is no part of the round trip. */
 static uint64_t arrival(const struct connection *connection) {

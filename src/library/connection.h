@@ -1,8 +1,11 @@
 /* connection: a socket to one node, with the calls that it carries. */
 #pragma once
 
+#include <linux/sockios.h>
 #include <linux/tcp.h> /* its struct tcp_info has more fields than glibc's */
+#include <sys/ioctl.h>
 
+#include "base/limits.h"
 #include "library/client.h"
 #include "library/line.h"
 #include "library/socket_address.h"
@@ -38,6 +41,19 @@ struct trial {
     bool is_overdue;
 };
 
+/* The leader in a node's last list of members. The strings are empty if it had none. */
+struct known_leader {
+    char name[MEMBER_NAME_MAX + 1], address[ADDRESS_MAX + 1];
+    uint64_t seen_at;
+};
+
+/* The question to a second node whether this one has been replaced (second_opinion.c). */
+struct second_opinion {
+    enum { OPINION_NONE, OPINION_PROBING, OPINION_WANTED } state;
+    uint64_t probed_at; /* only a request that is sent later can cause another probe */
+    uint64_t received;  /* the connection's `received` at the last probe */
+};
+
 struct connection {
     struct source source;
     struct tls *tls; /* NULL: plain */
@@ -61,6 +77,8 @@ struct connection {
     uint64_t heard;    /* when data last arrived, or the socket became writable again */
     uint64_t received; /* the total bytes received on this connection */
     struct line line;
+    struct known_leader leader;
+    struct second_opinion second_opinion;
     uint64_t served_at;     /* when a call that needs a leader last succeeded */
     uint64_t checked_at;    /* when the last leader check ended */
     uint64_t check_started; /* when the running leader check started; 0: none is running */
@@ -116,6 +134,8 @@ struct connection *connection_new(struct raftkv_client *client, int fd, const ch
                                   bool can_wait, struct failure *failure);
 void connection_free(struct connection *connection);
 struct tcp_info connection_tcp_info(const struct connection *connection);
+/* The bytes in the socket that are unread (SIOCINQ) or unacknowledged (SIOCOUTQ). */
+int connection_queued(const struct connection *connection, unsigned long queue);
 /* Turns TCP keepalive and a 5 s TCP timeout on or off. They detect a machine that is gone. */
 void connection_probe_machine(const struct connection *connection, bool enabled);
 void connection_send_call(struct connection *connection, struct raftkv_pending *call);

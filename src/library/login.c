@@ -118,6 +118,8 @@ static void take_login(void *data, Raftkv__V1__Response **response, const struct
     }
     connection->login_id = connection->next_id;
     connection->client->failed_logins = 0;
+    if (connection->client->current == connection)
+        trials_note_login(connection);
 }
 
 /* If the password without its byte order mark, or the token without its padding, is refused, tries

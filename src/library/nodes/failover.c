@@ -218,13 +218,17 @@ static void limit_writes(struct list *list, uint64_t limit) {
     }
 }
 
-void client_evacuate(struct raftkv_client *client, uint64_t allowance) {
+void client_evacuate(const struct connection *next, uint64_t allowance) {
+    struct raftkv_client *client = next->client;
     uint64_t now = loop_now(), limit = now + LAST_CHANCE_MS + allowance;
     struct failure failure = {0};
 
     if (client->current) {
         failure_set(&failure, ERROR_NO_LEADER, "%s has no leader.", client->current->address);
-        client_abandon(client->current, &failure);
+        if (client->user && !next->login_id)
+            client_suspect(client->current, &failure);
+        else
+            client_abandon(client->current, &failure);
     }
     LIST_EACH (struct connection, connection, &client->connections, entry) {
         if (!connection->abandoned || line_transfers_until(&connection->line) > now)

@@ -3,10 +3,8 @@
  * and accepts requests, but cannot confirm that it has a leader.
  *
  * The timeouts below are short enough for search.c to find another node within 3 s of the failure.
- * A slow line extends them (line.h).
+ * A slow line extends them (line.h). A leader that was replaced is left sooner (second_opinion.c).
  */
-#include <linux/sockios.h>
-#include <sys/ioctl.h>
 #include <sys/param.h>
 
 #include "library/nodes/nodes.h"
@@ -18,13 +16,6 @@ enum {
     PACKET_SIZE = 1500,
 };
 
-/* The bytes in the socket that are unread (SIOCINQ) or unacknowledged (SIOCOUTQ). */
-static int queued(const struct connection *connection, unsigned long queue) {
-    int size = 0;
-
-    return ioctl(connection->source.fd, queue, &size) < 0 ? 0 : size;
-}
-
 static uint64_t count_acknowledged(const struct connection *connection) {
     return connection_tcp_info(connection).tcpi_bytes_acked;
 }
@@ -32,7 +23,7 @@ static uint64_t count_acknowledged(const struct connection *connection) {
 /* Whether data is still moving on the connection. On a slow link or in a slow program, the leader
  * check waits behind that data, so its delay does not show that the node hangs. */
 static bool is_transferring(const struct connection *connection, bool was_silent) {
-    return queued(connection, SIOCINQ) > 0 ||
+    return connection_queued(connection, SIOCINQ) > 0 ||
            count_acknowledged(connection) > connection->acknowledged ||
            (!was_silent && connection->input.size > 0);
 }
@@ -66,8 +57,9 @@ static void take_answer(void *data, Raftkv__V1__Response **response,
 }
 
 static void ask(struct connection *connection, uint64_t now) {
-    connection->acknowledged =
-        queued(connection, SIOCOUTQ) > PACKET_SIZE ? count_acknowledged(connection) : UINT64_MAX;
+    connection->acknowledged = connection_queued(connection, SIOCOUTQ) > PACKET_SIZE
+                                   ? count_acknowledged(connection)
+                                   : UINT64_MAX;
     connection_ask_for_leader(connection, take_answer);
     connection->check_started = now;
     connection->check_due = false;

@@ -57,6 +57,7 @@ void members_learn(struct connection *connection, const Raftkv__V1__MembersRespo
                      response->configuration_index < client->configuration_index;
 
     connection->members_at = loop_now() + INTERVAL_MS;
+    second_opinion_learn(connection, response);
     connection->in_no_cluster = response->cluster_id == 0 && response->n_members == 0;
     if (client->last_cluster_id && response->cluster_id &&
         response->cluster_id != client->last_cluster_id)

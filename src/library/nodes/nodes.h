@@ -1,8 +1,8 @@
 /*
  * nodes: chooses the node that gets a client's calls. The client changes it only after a failure.
  *
- * health.c and leader.c decide when to change nodes, search.c finds the next node, failover.c moves
- * the calls, and members.c learns the addresses of further nodes.
+ * health.c, second_opinion.c and leader.c decide when to change nodes, search.c finds the next
+ * node, failover.c moves the calls, and members.c learns the addresses of further nodes.
  */
 #pragma once
 
@@ -159,6 +159,8 @@ void trials_turn(struct raftkv_client *client, uint64_t now);
 void trials_ask_again(struct raftkv_client *client, uint64_t now);
 /* Cancels all connection attempts. Their connections close at the end of the loop iteration. */
 void trials_stop(struct raftkv_client *client);
+/* Call this when the current connection has logged in. It ends the tests of older connections. */
+void trials_note_login(struct connection *current);
 
 /* ---- search.c ---- */
 
@@ -180,11 +182,11 @@ void client_abandon(struct connection *connection, const struct failure *failure
 /* Stops using the connection to a silent node. The node may only be busy, so the connection stays
  * open, and is tested again like a new one. The first connection that passes its test is used. */
 void client_suspect(struct connection *connection, const struct failure *failure);
-/* Call this before switching to a new node in search of a leader. It abandons the current
- * connection, if there is one (client_abandon()). Writes that cannot leave an abandoned connection
- * get 750 ms more, plus `allowance`, so that they do not block the program for their whole
- * timeout. */
-void client_evacuate(struct raftkv_client *client, uint64_t allowance);
+/* Call this before switching to `next` in search of a leader. It abandons the current connection,
+ * if there is one, and tests it again if `next` has yet to log in. Writes that cannot leave an
+ * abandoned connection get 750 ms more, plus `allowance`, so that they do not block the program for
+ * their whole timeout. */
+void client_evacuate(const struct connection *next, uint64_t allowance);
 /* Fails the watches after the client has moved to another cluster, because their revisions are
  * those of the old cluster. */
 void client_fail_watches(struct raftkv_client *client, const struct failure *failure);
@@ -199,6 +201,23 @@ void client_close(struct connection *connection);
 /* Detects a node that hangs or is cut off: if answers are late, this asks the node to confirm its
  * leader (a "leader check"). Call it in each loop iteration. */
 void connection_check(struct connection *connection, uint64_t now);
+
+/* ---- second_opinion.c ---- */
+
+/* Notes who leads according to the node's list of members. */
+void second_opinion_learn(struct connection *connection,
+                          const Raftkv__V1__MembersResponse *response);
+/* Probes the current node if a request is late. Call it in each loop iteration, before the search.
+ */
+void second_opinion_turn(struct raftkv_client *client, uint64_t now);
+/* Whether the client looks for a second node only to ask it who leads. */
+bool second_opinion_is_wanted(const struct raftkv_client *client);
+/* Whether that question needs no attempt at this address: it is the silent leader's, or another
+ * node has answered. */
+bool second_opinion_excludes(const struct candidate *candidate);
+/* Takes the name of the leader that the second node has confirmed. Returns true if the client must
+ * move there. Otherwise it ends all trials. */
+bool second_opinion_judge(const struct connection *second, const char *leader);
 
 /* ---- leader.c ---- */
 

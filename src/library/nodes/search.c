@@ -43,7 +43,7 @@ static enum demand find_demand(const struct raftkv_client *client) {
     enum demand demand = DEMAND_NONE;
 
     if (client->current && !client->seeks_leader)
-        return DEMAND_NONE;
+        return second_opinion_is_wanted(client) ? DEMAND_CALLS : DEMAND_NONE;
     /* A live session needs a node now. By the time of its next renewal, the nodes may have long
      * queues. */
     if (sessions_any_alive(client))
@@ -62,7 +62,7 @@ static enum demand find_demand(const struct raftkv_client *client) {
 }
 
 static enum pace choose_pace(const struct raftkv_client *client, enum demand demand) {
-    if (client->seeks_leader)
+    if (client->seeks_leader || second_opinion_is_wanted(client))
         return demand == DEMAND_CALLS ? PACE_URGENT : PACE_NORMAL;
     return demand == DEMAND_CALLS ? PACE_NORMAL : PACE_PATIENT;
 }
@@ -138,7 +138,8 @@ static bool awaits_handshake(const struct raftkv_client *client) {
 
 static void start_dial(struct candidate *candidate) {
     struct raftkv_client *client = candidate->endpoint->client;
-    const bool follows_silence = client->seeks_leader || awaits_handshake(client);
+    const bool follows_silence =
+        client->seeks_leader || second_opinion_is_wanted(client) || awaits_handshake(client);
 
     for (struct dial *dial = candidate->dials; dial < candidate->dials + DIALS_MAX; dial++) {
         if (dial->done)
@@ -172,7 +173,8 @@ static bool is_available(const struct candidate *candidate, enum pace pace, uint
 
     /* While the client has a current node, each other address is tried only once for each failed
      * leader check (health.c). */
-    if (endpoint->origin == ORIGIN_NONE || (client->current && candidate->failures > 0))
+    if (endpoint->origin == ORIGIN_NONE || (client->current && candidate->failures > 0) ||
+        second_opinion_excludes(candidate))
         return false;
     if (!candidate_is_resolved(candidate) && endpoint->lookup)
         return candidate->failures == 0 && name_awaited_until(endpoint) > now;

@@ -6,8 +6,10 @@
  *    addresses are reused, and 127.0.0.1 means another node on each machine.
  * 2. If the last node was silent or had no leader, the new one must also confirm a leader. Both
  *    requests take one round trip together. The second request is repeated until the node confirms
- *    a leader.
+ *    a leader. While the silent node is still in use, that must be a new leader (second_opinion.c).
  * 3. The first connection to pass becomes the current one, and the other attempts are cancelled.
+ * 4. If it must log in first, the old connection is on trial until then. On a slow line, it may
+ *    well be able to carry calls sooner.
  *
  * A trial has no timeout, because a new connection would start at the end of a busy node's queue.
  * If the client has only one address, the trial is just the TLS handshake, if any. Even such a
@@ -33,15 +35,30 @@ static void end(struct connection *connection) {
     connection->on_trial = false;
 }
 
-void trials_stop(struct raftkv_client *client) {
+/* `awaits_login` keeps the trials of the connections that have logged in already. */
+static void stop(struct raftkv_client *client, bool awaits_login) {
     client->seeks_leader = false;
+    if (client->current)
+        client->current->second_opinion.state = OPINION_NONE;
     client->preferred = NULL;
     client->attempt_at = client->refresh_at = 0;
     CANDIDATES_EACH (candidate, client) {
         candidate_stop_dials(candidate);
     }
     LIST_EACH (struct connection, connection, &client->connections, entry) {
-        end(connection);
+        if (!awaits_login || !connection->abandoned || !connection->login_id)
+            end(connection);
+    }
+}
+
+void trials_stop(struct raftkv_client *client) {
+    stop(client, false);
+}
+
+void trials_note_login(struct connection *current) {
+    LIST_EACH (struct connection, connection, &current->client->connections, entry) {
+        if (connection->abandoned)
+            end(connection);
     }
 }
 
@@ -51,34 +68,44 @@ static void adopt(struct connection *connection, bool is_good) {
     struct raftkv_client *client = connection->client;
 
     end(connection);
+    connection_log_in(connection);
     if (is_good)
-        trials_stop(client);
+        stop(client, connection->logs_in);
     candidates_put_last(connection);
     client->current = connection;
     connection->abandoned = false;
     connection->kept_until = 0;
+    connection->second_opinion.state = OPINION_NONE;
     connection->checked_at = loop_now();
-    connection_log_in(connection);
 }
 
-static void take_leader(void *data, Raftkv__V1__Response **, const struct failure *failure) {
+static void take_leader(void *data, Raftkv__V1__Response **response,
+                        const struct failure *failure) {
     struct connection *connection = data;
+    struct raftkv_client *client = connection->client;
 
     connection->trial.leader = NULL;
     if (!connection->on_trial || !connection->trial.is_accepted)
         return;
     connection->trial.lacks_leader = failure != NULL;
-    if (connection->trial.lacks_leader && connection->client->current)
+    if (connection->trial.lacks_leader && client->current)
         return;
+    if (!failure && second_opinion_is_wanted(client)) {
+        if (!second_opinion_judge(connection, (*response)->verify_leader->leader))
+            return;
+        client->deposed = client->current->number;
+    }
     connection->abandoned = false;
-    client_evacuate(connection->client, line_allowance(&connection->line));
+    client_evacuate(connection, line_allowance(&connection->line));
     adopt(connection, !failure);
 }
 
 static bool needs_leader(const struct connection *connection) {
     const struct raftkv_client *client = connection->client;
 
-    return client->seeks_leader && candidates_count(client) > 1;
+    if (client->seeks_leader)
+        return candidates_count(client) > 1;
+    return second_opinion_is_wanted(client) || (connection->abandoned && client->current);
 }
 
 static void ask_for_leader(struct connection *connection) {

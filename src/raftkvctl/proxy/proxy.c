@@ -10,13 +10,14 @@
 #include "raftkvctl/proxy/relay.h"
 
 enum {
-    /* The library needs 1.5 s to leave a node that does not answer a call, so a program pauses for
-     * up to 2 s. */
     TICK_MS = 500,
+    /* The library notices a silent node only by its own calls, so one follows a program's traffic
+     * within this time. */
+    BUSY_CHECK_MS = 100,
     CHECK_TIMEOUT_MS = 5000, /* an outage is logged after this long */
     /* How long after its last confirmed leader a member that was left keeps its connections. A
      * member that stops in good order can thus finish its responses. For one that hangs, this time
-     * is over when the library leaves it. */
+     * is over when the library leaves it. A silent leader that was replaced gets none. */
     GRACE_MS = 1500,
     /* The time that a program has to close its side. Closing first, with unread input, would reset
      * the connection, and could destroy the last response. */
@@ -32,6 +33,7 @@ struct proxy {
     struct list ended; /* freed after the turn, because events may still point to them */
     size_t count;      /* of `relays`, without `probe` */
     uint64_t tick_at;
+    uint64_t check_at; /* see BUSY_CHECK_MS; LOOP_NEVER: there was no traffic */
 
     struct raftkv_pending *check; /* the request to confirm the leader, or NULL */
     bool check_has_failed;
@@ -140,6 +142,8 @@ static void step(struct proxy *proxy, struct relay_side *side, uint32_t events) 
     struct relay *relay = side->relay;
     struct failure failure;
 
+    if (proxy->check_at == LOOP_NEVER)
+        proxy->check_at = loop_now() + BUSY_CHECK_MS;
     switch (relay_step(side, events, &failure)) {
     case RELAY_CONTINUES:
         break;
@@ -181,12 +185,13 @@ static void review(struct proxy *proxy) {
  * stay, because their member may only be busy. */
 static void follow_library(struct proxy *proxy) {
     const struct client_status status = client_status(proxy->options.client);
+    const uint64_t grace = status.deposed == proxy->member ? 0 : GRACE_MS;
 
     if (status.connection == 0 || status.connection == proxy->member)
         return;
     LIST_EACH (struct relay, relay, &proxy->relays, link) {
         if (relay->state == RELAY_OPEN)
-            relay->deadline = MIN(relay->deadline, proxy->confirmed_at + GRACE_MS);
+            relay->deadline = MIN(relay->deadline, proxy->confirmed_at + grace);
         else
             relay_hang_up(relay);
     }
@@ -212,6 +217,7 @@ static void take_check(void *data, Response **, const struct failure *failure) {
 static void check_member(struct proxy *proxy) {
     Raftkv__V1__VerifyLeaderRequest body = RAFTKV__V1__VERIFY_LEADER_REQUEST__INIT;
 
+    proxy->check_at = LOOP_NEVER;
     if (proxy->check)
         return;
     proxy->check =
@@ -248,10 +254,14 @@ static void run_library(struct proxy *proxy) {
         check_member(proxy);
 }
 
+static uint64_t due_at(const struct proxy *proxy) {
+    return MIN(proxy->tick_at, proxy->check_at);
+}
+
 uint64_t proxy_turn(struct proxy *proxy, bool waits) {
     struct epoll_event events[EVENTS_MAX];
     const int count =
-        epoll_wait(proxy->epoll, events, countof(events), waits ? loop_timeout(proxy->tick_at) : 0);
+        epoll_wait(proxy->epoll, events, countof(events), waits ? loop_timeout(due_at(proxy)) : 0);
     /* Under load, the library must not wait in line behind all connections. */
     bool library_is_due = count == EVENTS_MAX;
 
@@ -267,9 +277,11 @@ uint64_t proxy_turn(struct proxy *proxy, bool waits) {
         run_library(proxy);
     if (loop_now() >= proxy->tick_at)
         tick(proxy);
+    if (loop_now() >= proxy->check_at)
+        check_member(proxy);
     LIST_DRAIN (struct relay, relay, &proxy->ended, link)
         free(relay);
-    return proxy->tick_at;
+    return due_at(proxy);
 }
 
 int proxy_descriptor(const struct proxy *proxy) {
@@ -294,6 +306,7 @@ struct proxy *proxy_new(const struct proxy_options *options) {
     proxy = xcalloc(1, sizeof *proxy);
     proxy->options = *options;
     proxy->epoll = epoll;
+    proxy->check_at = LOOP_NEVER;
     list_init(&proxy->relays);
     list_init(&proxy->ended);
     failure_set(&proxy->trouble, ERROR_TIMEOUT, "No member has accepted the proxy in time.");

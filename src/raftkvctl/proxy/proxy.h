@@ -3,8 +3,9 @@
  * connections to a member. It never interprets or repeats a request, and never chooses a member.
  * May use certificates, core, transport, process, output and the library.
  *
- * 1. A client of libraftkv asks its node twice a second to confirm the leader. The library thus
- *    notices a node that has failed, moves to another, and learns the members, as for any program.
+ * 1. A client of libraftkv asks its node twice a second to confirm the leader, and ten times while
+ *    programs are active. The library thus notices a node that has failed, moves to another, and
+ *    learns the members, as for any program.
  * 2. Each connection of a program gets a connection of its own to that node (relay.h).
  * 3. When the library has moved, the proxy closes the connections to the old node. The programs
  * then reconnect, and resume their watches and leases themselves.

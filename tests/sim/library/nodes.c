@@ -35,11 +35,13 @@ struct peer {
     enum { AWAITS_DATA, AWAITS_HELLO, AWAITS_CERTIFICATE, OPEN } stage;
     struct list tasks;
     uint64_t receipt_at;
+    bool is_logged_in;
 };
 
 struct cluster cluster;
 
 static struct list peers;
+static char names[MEMBERS][2] = {"a", "b", "c", "d", "e"};
 
 char *node_address(unsigned member, char ret[static 32]) {
     snprintf(ret, 32, "192.0.2.1:%u", FIRST_PORT + member);
@@ -145,7 +147,7 @@ static void unwatch(const struct peer *peer, const Raftkv__V1__Request *request)
 
 /* ---- requests that need a leader ---- */
 
-static void log_in(const struct peer *peer, struct task *task) {
+static void log_in(struct peer *peer, struct task *task) {
     Raftkv__V1__AuthenticateResponse body;
     const Raftkv__V1__Request *request = task->request;
 
@@ -156,6 +158,16 @@ static void log_in(const struct peer *peer, struct task *task) {
         frame_error(&task->answer, request->id, ERROR_UNAUTHENTICATED);
     else
         frame_response(&task->answer, request->id, RESPONSE_OF(AUTHENTICATE, authenticate, &body));
+    peer->is_logged_in |= *request->authenticate->user && !node_of(peer)->refuses_passwords;
+}
+
+static void verify_leader(struct task *task) {
+    Raftkv__V1__VerifyLeaderResponse body;
+
+    raftkv__v1__verify_leader_response__init(&body);
+    body.leader = names[cluster.leader];
+    frame_response(&task->answer, task->request->id,
+                   RESPONSE_OF(VERIFY_LEADER, verify_leader, &body));
 }
 
 static void execute(struct peer *peer, struct task *task) {
@@ -168,6 +180,8 @@ static void execute(struct peer *peer, struct task *task) {
     } else if (request->body_case == RAFTKV__V1__REQUEST__BODY_AUTHENTICATE) {
         log_in(peer, task);
         duration += *request->authenticate->user ? PASSWORD_TIME : 0;
+    } else if (request->body_case == RAFTKV__V1__REQUEST__BODY_VERIFY_LEADER) {
+        verify_leader(task);
     } else {
         store_execute(request, &task->answer);
     }
@@ -201,6 +215,8 @@ static void send_members(const struct peer *peer, const Raftkv__V1__Request *req
     for (unsigned i = 0; i < cluster.size; i++) {
         raftkv__v1__member__init(&members[i]);
         members[i].client_address = node_address(i, addresses[i]);
+        members[i].name = names[i];
+        members[i].leader = i == cluster.leader && !node_of(peer)->is_isolated;
         pointers[i] = &members[i];
     }
     body.members = pointers;
@@ -320,6 +336,31 @@ static bool on_accept(struct tcp *tcp) {
     list_init(&peer->tasks);
     list_append(&peers, &peer->entry);
     return true;
+}
+
+static bool has_watch(const struct peer *peer) {
+    LIST_EACH (const struct task, task, &peer->tasks, entry) {
+        if (task->is_watching)
+            return true;
+    }
+    return false;
+}
+
+unsigned nodes_count_watching(unsigned except) {
+    unsigned count = 0;
+
+    LIST_EACH (const struct peer, peer, &peers, entry) {
+        count += peer->tcp->member != except && !peer->tcp->is_closed && has_watch(peer);
+    }
+    return count;
+}
+
+bool nodes_have_login(void) {
+    LIST_EACH (const struct peer, peer, &peers, entry) {
+        if (peer->is_logged_in && !peer->tcp->is_closed)
+            return true;
+    }
+    return false;
 }
 
 static void update(void *data) {

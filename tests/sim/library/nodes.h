@@ -13,6 +13,7 @@ struct node {
 struct cluster {
     struct node nodes[MEMBERS];
     unsigned size;
+    unsigned leader;
     bool elects;           /* no member has a leader */
     unsigned last_renewer; /* the member that has executed the last renewal */
     /* Called when a node gets the first data of a connection. */
@@ -24,5 +25,9 @@ extern struct cluster cluster;
 void nodes_init(void);
 /* Call this after changing `cluster`. */
 void nodes_update(void);
+/* Counts the open connections to other members than this one that have a running watch. */
+unsigned nodes_count_watching(unsigned except);
+/* Whether an open connection has logged in. */
+bool nodes_have_login(void);
 /* Writes the member's HOST:PORT to `ret`, and returns it. */
 char *node_address(unsigned member, char ret[static 32]);

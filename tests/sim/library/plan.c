@@ -10,6 +10,8 @@ enum {
     PROMPT_MAX = 300,  /* the round trip up to which libraftkv(3) states the time of a failover */
     NEAR_MAX = 20,     /* the longest round trip within one site */
     USABLE_MAX = 1700, /* that of the worst line in guide/planning.md#two-sites */
+    FULL_MAX = 2800,   /* that of a line that is full */
+    LOCAL_MAX = 5,     /* the longest round trip within one network */
     DEFAULT_TTL = 10 * SECOND,
     /* A lock outlasts one fault at a time. The next may come when the client has got over it. */
     CALM_MIN = 12 * SECOND,
@@ -47,6 +49,30 @@ bool plan_has_failed(unsigned member) {
     return members[member].failed_until > world.now;
 }
 
+/* ---- leadership ---- */
+
+static bool can_lead(unsigned number) {
+    const struct node *node = &cluster.nodes[number];
+
+    return !node->is_down && !node->is_frozen && !node->is_isolated;
+}
+
+/* The change takes no time, so a member that works serves its clients without a break. */
+static void pass_leadership(void) {
+    for (unsigned i = 1; i < cluster.size; i++) {
+        if (can_lead((cluster.leader + i) % cluster.size)) {
+            cluster.leader = (cluster.leader + i) % cluster.size;
+            trace("member %u leads", cluster.leader);
+            return;
+        }
+    }
+}
+
+static void hand_over(void *data) {
+    pass_leadership();
+    world_at(world.now + between(SECOND, 30 * SECOND), hand_over, data);
+}
+
 /* ---- faults of one member ---- */
 
 static void set_fault(unsigned number, enum fault fault) {
@@ -64,6 +90,9 @@ static void set_fault(unsigned number, enum fault fault) {
         member->failed_until = MIN(member->failed_until, world.now + AFTERMATH);
     else
         member->failed_until = NEVER;
+    for (unsigned i = 0; i < cluster.size; i++)
+        if (fault == CRASH && members[i].fault == ISOLATION)
+            plan.detour_at = world.now;
     cluster.nodes[number].is_down = fault == CRASH;
     cluster.nodes[number].is_frozen = fault == FREEZE;
     cluster.nodes[number].is_isolated = fault == ISOLATION;
@@ -77,6 +106,8 @@ static void set_fault(unsigned number, enum fault fault) {
         .drops_large_packets = fault == DROPS_LARGE_PACKETS,
         .is_cut = fault == CUT,
     };
+    if (!can_lead(cluster.leader) && !cluster.elects)
+        pass_leadership();
     nodes_update();
 }
 
@@ -125,6 +156,7 @@ static void change_first_member(void *data) {
 static void end_election(void *data) {
     (void)data;
     cluster.elects = false;
+    pass_leadership();
     nodes_update();
 }
 
@@ -148,6 +180,55 @@ static void storm(void *data) {
     else
         set_fault(choose_victim(), between(CRASH, FAULTS - 1));
     world_at(world.now + between(0, 6 * SECOND), storm, data);
+}
+
+/* ---- a silent leader ---- */
+
+static void end_stall(void *data) {
+    ((struct member *)data)->path.quality.is_cut = false;
+}
+
+/* The line loses packets, but not for long enough to count as a failure. */
+static void stall_leader(void *) {
+    trace("FAULT: the line to the leader stalls");
+    members[cluster.leader].path.quality.is_cut = true;
+    world_at(world.now + between(100, 600), end_stall, &members[cluster.leader]);
+}
+
+static void end_silence(void *data) {
+    set_fault((unsigned)((struct member *)data - members), HEALTHY);
+}
+
+/* The followers wait for an election timeout and a twelfth; see src/raft/failover.c. */
+static void silence_leader(void *) {
+    const uint32_t election_timeout = chance(50) ? SECOND : 400;
+
+    plan.elected_at = world.now + election_timeout * 13 / 12;
+    cluster.elects = true;
+    set_fault(cluster.leader, chance(50) ? FREEZE : CUT);
+    world_at(plan.elected_at, end_election, NULL);
+    world_at(world.now + 3 * SECOND, end_silence, &members[cluster.leader]);
+}
+
+static void lead_with_member_in_use(void *data) {
+    if (world.now + CALM_MIN >= FAULTS_END)
+        return;
+    cluster.leader = member_in_use();
+    trace("member %u leads", cluster.leader);
+    world_at(world.now + 3 * SECOND, chance(60) ? silence_leader : stall_leader, NULL);
+    world_at(world.now + 2 * CALM_MIN, lead_with_member_in_use, data);
+}
+
+static void choose_silent_leader(void) {
+    for (unsigned i = 0; i < cluster.size; i++)
+        members[i].round_trip = members[i].path.quality.round_trip = between(1, LOCAL_MAX);
+    plan.only_locks = plan.blocks = false;
+    plan.uses_alias = chance(50);
+    plan.interval = SECOND / 2;
+    plan.large_size = 100;
+    plan.read_time = 3 * SECOND;
+    plan.handshakes_per_minute = 6;
+    world_at(FAULTS_START, lead_with_member_in_use, NULL);
 }
 
 /* ---- faults of the client's own line ---- */
@@ -188,7 +269,7 @@ static void fill_line(void *data) {
     (void)data;
     shared.quality.since = world.now;
     shared.quality.growth = between(50, 150);
-    shared.quality.round_trip_max = between(1500, 2800);
+    shared.quality.round_trip_max = between(1500, FULL_MAX);
     if (chance(50))
         return;
     /* The round trip crosses the time in which a renewal is expected, again and again. */
@@ -292,7 +373,10 @@ void plan_start(unsigned (*in_use)(void)) {
         break;
     case STORY_FULL_LINE:
         share_line((struct quality){.round_trip = members[0].round_trip, .rate = 2 * MBIT});
-        plan.handshakes_per_minute = 3 * cluster.size;
+        plan.handshakes_per_minute = 4 * cluster.size;
+        plan.logs_in = chance(50);
+        if (plan.blocks) /* as libraftkv(3) asks */
+            plan.ttl = 20 * FULL_MAX;
         world_at(FAULTS_START, fill_line, NULL);
         break;
     case STORY_TRANSFERS:
@@ -319,6 +403,9 @@ void plan_start(unsigned (*in_use)(void)) {
         plan.handshakes_per_minute = 20 * cluster.size;
         world_at(FAULTS_START, start_gaps, NULL);
         break;
+    case STORY_SILENT_LEADER:
+        choose_silent_leader();
+        break;
     default:
         plan.keeps_lock = false;
         plan.handshakes_per_minute = 20 * cluster.size;
@@ -329,6 +416,8 @@ void plan_start(unsigned (*in_use)(void)) {
     if (plan.blocks) /* the thread has its own client, and the program's may reconnect after a job
                       */
         plan.handshakes_per_minute = 3 * MAX(plan.handshakes_per_minute, cluster.size);
+    if (plan.story != STORY_SILENT_LEADER)
+        world_at(FAULTS_START + between(0, 30 * SECOND), hand_over, NULL);
     world_at(FAULTS_END, heal, NULL);
     trace(
         "story %d: %u members, TTL %u, TLS %d, password %d, only a lock %d, pauses %d, blocks %d, "

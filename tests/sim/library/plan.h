@@ -25,7 +25,8 @@ enum story {
     STORY_BACKLOG,   /* so do events that the program handles slowly */
     STORY_ONE_PATH,  /* only one member's path carries large packets, and it is slow at times */
     STORY_GAPS,      /* the client's line has two gaps, and then its member freezes */
-    STORY_STORM,     /* any faults, at any time */
+    STORY_SILENT_LEADER, /* the client's member leads, and falls silent or only stalls */
+    STORY_STORM,         /* any faults, at any time */
     STORIES,
 };
 
@@ -35,6 +36,7 @@ struct plan {
     bool only_locks; /* the program does what "raftkvctl lock" does */
     bool blocks;     /* its lock has no callback; see worker.h */
     bool logs_in;
+    bool uses_alias; /* its endpoint is not the address that the member advertises */
     /* It only holds the lock, and calls raftkv_client_process() once after each pause of this
      * length. 0: it waits for the library's events. */
     uint32_t polls_every;
@@ -46,6 +48,11 @@ struct plan {
     bool keeps_lock;        /* the lock must stay held */
     uint32_t read_time;     /* the longest time that a read may take; 0: the request's timeout */
     uint64_t gaps_end;      /* reads that start earlier may take longer */
+    /* When a member last crashed while another had no leader. A client that goes there first needs
+     * a second failover. */
+    uint64_t detour_at;
+    /* When the followers replace the leader that has last fallen silent; 0: none has. */
+    uint64_t elected_at;
     unsigned handshakes_per_minute;
 };
 

@@ -1,6 +1,7 @@
 #include "program.h"
 
 #include <inttypes.h>
+#include <stdio.h>
 #include <sys/param.h>
 
 #include "base/starts_with.h"
@@ -15,6 +16,13 @@ enum {
     TIMEOUT = MINUTE,
     HANDSHAKES_MAX = 1024,
     UPLOAD_TIME = 2 * SECOND, /* for how long a node's receipt for a large write excuses it */
+    DETOUR_TIME = 1500,       /* see plan.detour_at */
+    /* A client needs this long to notice that its node is silent, and to reach another one. */
+    NOTICE_TIME = 300,
+    LAG_MAX = 150,                 /* of a silent leader's clients behind those of the followers */
+    LOGIN_TIME = 150,              /* what a password adds to that */
+    SLOW_LOGIN_TIME = 10 * SECOND, /* two round trips on the slowest line */
+    DOUBT_TIME = 750,              /* see src/service/core/forward.c */
     BACKLOG_EVENTS = 150,
     BACKLOG_CALLBACK = 100,
 };
@@ -48,6 +56,7 @@ static struct program {
     /* The member that should get the requests: it changes only when it has failed. */
     unsigned home;
     uint64_t home_failed_at;
+    uint64_t moved_at;
     uint64_t left_home_at; /* when the client first left a member that worked; 0: never */
 
     uint64_t handshakes[HANDSHAKES_MAX];
@@ -68,6 +77,11 @@ static unsigned member_in_use(void) {
                    : program.home;
 }
 
+/* Older connections compete with the login on a new one. */
+static bool may_return(void) {
+    return plan.logs_in && world.now < program.moved_at + SLOW_LOGIN_TIME;
+}
+
 static void follow_home(void) {
     unsigned member = member_in_use();
 
@@ -76,8 +90,9 @@ static void follow_home(void) {
     if (member == program.home)
         return;
     /* If the confirmation of a leader times out during a pause, the search for a node goes on. */
-    if (plan_has_failed(program.home) || !program.has_held || plan.polls_every) {
+    if (plan_has_failed(program.home) || !program.has_held || plan.polls_every || may_return()) {
         trace("the client moves to member %u", member);
+        program.moved_at = world.now;
         program.home = member;
     } else if (program.left_home_at == 0) {
         trace("the client moves to member %u without need", member);
@@ -136,6 +151,9 @@ static bool may_work(void) {
 static void check_lock(void *data) {
     if (plan.keeps_lock && world.now >= FAULTS_START)
         must(may_work(), "the lock is lost although the cluster could have renewed it");
+    if (plan.story == STORY_FULL_LINE && plan.logs_in && world.now >= FAULTS_START)
+        must(nodes_have_login(),
+             "the client has closed the only connection that can renew the lock");
     if (world.now >= RECOVERED_AT + plan.ttl)
         must(may_work(), "the lock is not held long after the faults");
     world_at(world.now + 50, check_lock, data);
@@ -162,11 +180,25 @@ static void check_duration(const struct request *request) {
     uint64_t taken = world.now - request->started - busy;
     bool has_met_upload = program.large_write_at + UPLOAD_TIME > request->started;
 
+    if (request->started <= plan.detour_at + SECOND && world.now >= plan.detour_at)
+        taken -= MIN(taken, DETOUR_TIME);
     if (plan.read_time && !request->writes && request->started >= plan.gaps_end)
         must(taken <= plan.read_time + (has_met_upload ? UPLOAD_TIME : 0),
              "a read takes %" PRIu64 " ms, which is too long", taken);
     must(world.now <= MAX(request->started + 3 * SECOND, RECOVERED_AT) + busy,
          "a request takes %" PRIu64 " ms after the faults", taken);
+}
+
+/* A follower's client gets its answer when the election ends. If its write has no session, it gets
+ * an error after the time that the follower still gives the old leader. */
+static void check_lag(const struct request *request) {
+    const uint64_t due = MAX(plan.elected_at, request->started + NOTICE_TIME) +
+                         (request->writes && !request->in_session ? DOUBT_TIME : 0);
+
+    if (request->started <= plan.elected_at)
+        must(world.now <= due + LAG_MAX + (plan.logs_in ? LOGIN_TIME : 0),
+             "the silent leader's client goes on %" PRIu64 " ms after the followers' clients",
+             world.now - plan.elected_at);
 }
 
 static void on_answer(void *data, const struct raftkv_answer *answer) {
@@ -175,6 +207,7 @@ static void on_answer(void *data, const struct raftkv_answer *answer) {
 
     must(request->outcome == IN_FLIGHT, "a request is answered twice");
     program.has_large_request &= !request->is_large;
+    check_lag(request);
     if (failure) {
         trace("a request fails: %s", failure->message);
         request->outcome = failure->outcome_unknown ? UNKNOWN : FAILED;
@@ -287,7 +320,10 @@ static void write_watched(void *data) {
 static void create_client(void) {
     char address[32];
 
-    must(raftkv_client_new(&program.client, node_address(0, address)) == 0, "no client");
+    node_address(0, address);
+    if (plan.uses_alias)
+        snprintf(address, sizeof address, "127.0.0.1:%u", FIRST_PORT);
+    must(raftkv_client_new(&program.client, address) == 0, "no client");
     raftkv_client_set_tls(program.client, NULL, NULL, NULL);
     client_set_replaced_memory(program.client, NULL); /* it would read the user's files */
     raftkv_client_set_wait_for_nodes(program.client, true);
@@ -382,8 +418,10 @@ static void run_with_callbacks(void) {
     must(!expected_change(), "the watch misses the last changes");
     must(program.left_home_at == 0, "the client has left a member that worked, at %" PRIu64 " s",
          (program.left_home_at - WORLD_START) / SECOND);
-    /* A watch stays at a member that has refused another request. */
-    must(kernel_count_sockets() <= (plan.story == STORY_STORM ? cluster.size : 1),
+    /* A watch stays at a member that has refused another request, or was left for another reason.
+     */
+    must(kernel_count_sockets() <=
+             (plan.story == STORY_STORM ? cluster.size : 1 + nodes_count_watching(member_in_use())),
          "the client keeps %u connections", kernel_count_sockets());
 }
 

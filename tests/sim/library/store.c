@@ -195,13 +195,6 @@ static void list_locks(const Raftkv__V1__Request *request, struct buffer *ret) {
     frame_response(ret, request->id, RESPONSE_OF(LIST, list, &body));
 }
 
-static void verify_leader(const Raftkv__V1__Request *request, struct buffer *ret) {
-    Raftkv__V1__VerifyLeaderResponse body;
-
-    raftkv__v1__verify_leader_response__init(&body);
-    frame_response(ret, request->id, RESPONSE_OF(VERIFY_LEADER, verify_leader, &body));
-}
-
 void store_execute(const Raftkv__V1__Request *request, struct buffer *ret) {
     static void (*const handlers[REQUEST_BODY_LIMIT])(const Raftkv__V1__Request *,
                                                       struct buffer *) = {
@@ -212,7 +205,6 @@ void store_execute(const Raftkv__V1__Request *request, struct buffer *ret) {
         [RAFTKV__V1__REQUEST__BODY_DELETE] = delete_lock,
         [RAFTKV__V1__REQUEST__BODY_GET] = get,
         [RAFTKV__V1__REQUEST__BODY_LIST] = list_locks,
-        [RAFTKV__V1__REQUEST__BODY_VERIFY_LEADER] = verify_leader,
     };
 
     check(handlers[request->body_case]);
