@@ -167,8 +167,7 @@
         Reads a key from this node's local data, which may be out of date. No leader is required.
 
         Errors: org.raftkv1.Error.NotFound if the key does not exist locally; InvalidArgument if the value is not text
-        (use GetStaleBytes); Unavailable after a restart, until the node has caught up with any data that it may have
-        served before.
+        (use GetStaleBytes); Unavailable for a while after a restart; see "Reads" in raftkv(7).
     -->
     <method name="GetStale">
       <arg name="key" type="s" direction="in"/>

@@ -35,6 +35,15 @@ fencing tokens as 64-bit integers.
 Reads are _linearizable_ by default: a read sees every write that was acknowledged before it started. A _stale_ read
 needs no leader. It returns the node's local data, which may be out of date, and the revision of that data. Reads never write to the log.
 
+A stale read never shows an uncommitted write. A restarted node refuses stale reads until a leader has confirmed its
+last writes, or until it has had no leader for one election timeout (_ElectionTimeoutSec_= in *raftkv.conf*(5)). It then
+answers with the writes that it knows to be committed. So after a power failure, a node's answers can go back in time,
+normally by a second or so. To rule that out, name a minimum revision. A running mirror or watch keeps what it has, and
+so does *raftkvctl pull*.
+
+Going back never restores access. If the unconfirmed writes include a change of users, roles, revocations or
+invitations, the node refuses stale reads until it has a leader.
+
 ## Ranges
 
 Keys are sorted in byte order. Lists, deletes and watches accept a prefix, or a range that includes its start key and

@@ -344,8 +344,8 @@ Put "--" before an argument that starts with "-", unless it is a number.
 		Print the value without escapes or a trailing newline.
 
 	*--stale*
-		Read the node's local state, which may be out of date. This works without a leader or a majority. But a stale read never
-		goes back in time, so a node that went down within about two seconds of a write refuses it until there is a leader again.
+		Read the node's local state, which may be out of date. This works without a leader or a majority. After a restart, it may
+		fail for a while, or go back in time; see "Reads" in *raftkv*(7).
 
 	*--min-revision*=_REVISION_
 		Wait until the node has applied this revision. Use it with *--stale* to read your own writes from any node.
@@ -861,8 +861,9 @@ missing, refuse an empty _PREFIX_, and work only over TCP.
 		as in most containers.
 
 	*--stale*
-		Start with the keys that the node has, even without a leader, as for *get*. They may be older than the files in
-		_DIRECTORY_. With *--follow*, the files follow the cluster once it is back.
+		Start with the keys that the node has, even without a leader, as for *get*. If they are older than the files in
+		_DIRECTORY_, *pull* reads through the leader instead. If there is none within *--timeout*=, it keeps the files, and succeeds.
+		With *--follow*, the files follow the cluster once it is back.
 
 	*--follow*
 		Keep running until SIGINT or SIGTERM, also through outages and a restore of the cluster. Changes are combined until

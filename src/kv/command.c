@@ -204,6 +204,31 @@ uint64_t kv_last_time_in(const struct log_entry *entries, size_t count) {
     return 0;
 }
 
+bool kv_may_restrict_reads(const struct log_entry *entry) {
+    ARENA_ON_STACK(arena, 1024);
+    const Raftkv__V1__Command *command;
+
+    if (entry->type != ENTRY_COMMAND)
+        return false;
+    command = command_decode(&arena, entry->data, entry->size);
+    if (!command)
+        return true;
+    switch (command->body_case) {
+    case RAFTKV__V1__COMMAND__BODY_PUT:
+    case RAFTKV__V1__COMMAND__BODY_DELETE:
+    case RAFTKV__V1__COMMAND__BODY_TRANSACTION:
+    case RAFTKV__V1__COMMAND__BODY_GRANT_LEASE:
+    case RAFTKV__V1__COMMAND__BODY_END_LEASE:
+    case RAFTKV__V1__COMMAND__BODY_LEASE_CHECKPOINT:
+    case RAFTKV__V1__COMMAND__BODY_DELETE_RANGE:
+    case RAFTKV__V1__COMMAND__BODY_CONTINUE_DELETE:
+    case RAFTKV__V1__COMMAND__BODY_COMPACT:
+        return false;
+    default:
+        return true;
+    }
+}
+
 void kv_encode_compact(const Raftkv__V1__CompactCommand *compact, uint8_t **ret_data,
                        size_t *ret_size) {
     encode(COMMAND_OF(COMPACT, compact, without_const(compact)), ret_data, ret_size);

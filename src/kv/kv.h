@@ -99,3 +99,6 @@ enum { KV_TIME_SIZE_MAX = 15 };
 void kv_encode_time(uint64_t time, bool clock_step, uint8_t **data, size_t *size);
 /* Returns the last Command.time in these entries, or 0 if they have none. */
 uint64_t kv_last_time_in(const struct log_entry *entries, size_t count);
+/* Whether the entry may forbid a read that was allowed before it. Changes of users, roles and
+ * revocations may, and so may the mark that a member's data differs, and any unknown command. */
+bool kv_may_restrict_reads(const struct log_entry *entry);

@@ -45,6 +45,7 @@ lib_node = static_library(
     'storage/history.c',
     'storage/install.c',
     'storage/lineage_file.c',
+    'storage/log_tail.c',
     'storage/measure.c',
     'storage/merge.c',
     'storage/quota.c',

@@ -103,17 +103,6 @@ static void apply_configuration(struct member *member, uint64_t index,
         membership_applied(member, index);
 }
 
-/*
- * What was shown before the restart is in the log that was found. It is applied again when the end
- * of that log is, or an entry of a later term than its last one's: whatever of it was committed
- * comes before such an entry. One of the same term says nothing.
- */
-void apply_note_readable(struct member *member) {
-    if (member->applied_index >= member->start.last_index ||
-        member->applied_term > member->start.last_term)
-        member->readable = true;
-}
-
 /* Up to where entries are applied here, and on a leader also stored by all others. */
 static uint64_t settled_index(const struct member *member) {
     uint64_t index = member->applied_index;
@@ -138,7 +127,7 @@ void member_applied(struct member *member, const void *results, size_t result_si
     member->applied_index = first + batch.count - 1;
     member->applied_term = batch.entries[batch.count - 1].term;
     divergence_save(member, member->applied_index);
-    apply_note_readable(member);
+    readable_advance(member);
     if (member_is_leader(member) && member->applied_term == member->raft.current_term)
         member->serving = true;
 

@@ -87,6 +87,9 @@ struct member_options {
  */
 int member_new(struct member **ret, const struct member_options *options, uint64_t *ret_term,
                uint64_t *ret_vote);
+/* Without a leader, the member becomes readable only once it has applied this index. The default is
+ * the end of its log. Call it before member_start(). */
+void member_set_required_index(struct member *member, uint64_t index);
 /* Starts raft; effects and host are called from here on. A negative errno is fatal. */
 int member_start(struct member *member);
 /* Starts a member with an empty log again, after the caller has made this configuration durable as

@@ -19,6 +19,7 @@ lib_raft = static_library(
     'moving.c',
     'promotion.c',
     'propose.c',
+    'readable.c',
     'removing.c',
     'repairing.c',
     'replacement.c',

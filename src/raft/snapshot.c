@@ -251,7 +251,7 @@ void member_installed(struct member *member) {
     member->durable_index = mark.index;
     if (member->commit_index < mark.index)
         member->commit_index = mark.index;
-    apply_note_readable(member);
+    readable_advance(member);
     check(configuration_decode(mark.configuration, mark.configuration_size, &member->committed,
                                &reason) == 0);
     member->committed.index = mark.configuration_index;

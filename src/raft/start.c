@@ -96,8 +96,10 @@ static int take_state(struct member *member, const struct member_options *option
     member->start.last_index = member->entries.last_index;
     member->durable_index = member->entries.last_index;
     member->start.last_term = entries_term(&member->entries, member->start.last_index);
+    member->start.required_index = member->start.last_index;
     divergence_load(member, options);
-    apply_note_readable(member);
+    member->commit_index = member->divergence.own.committed;
+    readable_advance(member);
     if (options->configuration_index > 0) {
         result = decode(options, options->configuration, options->configuration_size,
                         &member->committed);
@@ -202,6 +204,7 @@ int member_start(struct member *member) {
         .type = RAFT_START,
     };
 
+    member->start.time = event.time;
     event.start.term = member->start.term;
     event.start.voted_for = member->start.vote;
     event.start.metadata = member->start.mark.index > 0 ? &member->start.mark : NULL;

@@ -40,8 +40,7 @@ enum obstacle {
     OBSTACLE_NO_LEADER,
     /* It has had no leader for long enough to ask the other members whether it was removed. */
     OBSTACLE_STRANDED,
-    /* It has not yet reapplied all writes that clients may have seen on it before its restart. */
-    OBSTACLE_REPLAYING,
+    OBSTACLE_REPLAYING,     /* not member_view.readable */
     OBSTACLE_ROLES_UNKNOWN, /* see core/known_roles.h */
     /* Its applied configuration does not list it, or does not list its leader. */
     OBSTACLE_OLD_MEMBER_LIST,

@@ -12,6 +12,7 @@
 #include "model_history.h"
 #include "node/node.h"
 #include "oracle.h"
+#include "own_reads.h"
 #include "proto/reason.h"
 #include "requests.h"
 #include "rights.h"
@@ -152,11 +153,11 @@ static void judge_time(const struct request *request, const struct answer *answe
          "%s answered #%" PRIu64 " from revision %" PRIu64 ", which is not as new as it asks for",
          machine->name, request->number, revision);
     if (is_stale(request->message)) {
-        must(revision >= request->shown,
+        must(revision >= request->shown || revision >= own_reads_floor(machine),
              "%s answered from revision %" PRIu64 ", but had shown %" PRIu64 " before",
              machine->name, revision, request->shown);
-        if (machine->shown < revision && !names_revision(request->message))
-            machine->shown = revision;
+        if (!names_revision(request->message))
+            own_reads_note(machine, revision);
         return;
     }
     must(revision >= request->floor + answer->wrote,
@@ -423,7 +424,7 @@ static struct request *new_request(struct machine *machine, struct client *clien
         .message = message,
         .writes = requests_writes(message),
         .floor = all.floor,
-        .shown = machine->shown,
+        .shown = own_reads_floor(machine),
         .roles = rights_minimum_revision(machine),
         .begun = world_event_count(),
         .deadline = world_now() + timeout,

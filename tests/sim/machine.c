@@ -21,6 +21,7 @@
 #include "old_disks.h"
 #include "node/parts.h"
 #include "oracle.h"
+#include "own_reads.h"
 #include "probes.h"
 #include "verifier.h"
 #include "raft/member_internal.h"
@@ -459,7 +460,7 @@ void machine_wipe(struct machine *machine) {
     advice_excuse(EXCUSE_DAMAGE);
     disk_wipe(machine->disk);
     old_disks_end(machine);
-    machine->shown = 0;
+    own_reads_forget(machine);
     machine->bootstrap = false;
 }
 
@@ -620,6 +621,7 @@ void machine_turn(struct machine *machine) {
         return;
     }
     advice_check_alarms(machine);
+    own_reads_look(machine);
     if (machine->second_cluster) {
         second_clusters_look(machine);
         return;

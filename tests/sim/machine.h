@@ -82,7 +82,6 @@ struct machine {
     uint64_t quota_bytes;
     uint64_t reserve_bytes;    /* 0: the default */
     uint32_t delete_step_keys; /* 0: the default */
-    uint64_t shown;            /* highest revision that a stale read of its own state has shown */
     uint64_t crashes, starts, moves, installs;
 
     /* network.c */

@@ -8,6 +8,7 @@
 #include "advice.h"
 #include "copies.h"
 #include "node/parts.h"
+#include "own_reads.h"
 
 static struct {
     struct disk *image;
@@ -68,7 +69,7 @@ static void put_back(struct machine *machine) {
         machine_crash(&machines[i], "an old disk is put back");
     advice_excuse(EXCUSE_IMAGE);
     disk_copy(machine->disk, old_disks.image);
-    machine->shown = 0;
+    own_reads_forget(machine);
 }
 
 void old_disks_happen(void) {

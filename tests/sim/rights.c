@@ -88,6 +88,14 @@ bool rights_changed_at(uint64_t index) {
     return false;
 }
 
+uint64_t rights_last_change(uint64_t index) {
+    size_t i = all.count;
+
+    while (i > 0 && all.changes[i - 1].revision > index)
+        i--;
+    return i > 0 ? all.changes[i - 1].revision : 0;
+}
+
 /* ---- answers ---- */
 
 uint64_t rights_minimum_revision(const struct machine *machine) {

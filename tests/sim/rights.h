@@ -19,6 +19,8 @@ struct asker rights_asker(unsigned client);
  * roles. */
 bool rights_apply(uint64_t index, const Raftkv__V1__Command *command);
 bool rights_changed_at(uint64_t index);
+/* The last change of users or roles up to this index; 0: none. */
+uint64_t rights_last_change(uint64_t index);
 /* The revision of the last change to the roles that the node has heard of. The node must not answer
  * the user from an older state. */
 uint64_t rights_minimum_revision(const struct machine *machine);

@@ -6,6 +6,7 @@
 #include "model_history.h"
 #include "node/node.h"
 #include "oracle.h"
+#include "own_reads.h"
 #include "service/watch/watcher.h"
 #include "watch_answers.h"
 
@@ -62,8 +63,7 @@ static void take_changes(struct reader *reader, struct watched *watched,
     watched->no_leader = answer->no_leader;
     watched->misinformed = 0;
     all.figures.changes += answer->n_events;
-    if (reader->machine->shown < answer->revision)
-        reader->machine->shown = answer->revision;
+    own_reads_note(reader->machine, answer->revision);
 }
 
 static void take_progress(struct reader *reader, const Raftkv__V1__Response *response) {
@@ -140,7 +140,7 @@ static void begin(struct reader *reader, struct watched *watched) {
     watched->under_way = true;
     watched->begun = false;
     watched->came = 0;
-    watched->shown = reader->machine->shown;
+    watched->shown = own_reads_floor(reader->machine);
     all.figures.watches++;
     watcher_handle(reader->connection, requests_copy(request));
 }

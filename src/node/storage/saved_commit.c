@@ -1,6 +1,7 @@
 /*
  * saved_commit: keeps the commit index across a crash, so that the member still defends its writes
- * against restored members (docs/internals/repair.md#the-saved-commit-index).
+ * against restored members (docs/internals/repair.md#the-saved-commit-index), and can apply them
+ * again without a leader.
  *
  * Saving the index is cheap, because each flush of the log overwrites the file `log/synced` anyway.
  * The file is synced about once a second, and no client's write waits for that.

@@ -273,6 +273,11 @@ void compaction_deinit(struct node *node);
 /* Implements member_effects.save_lineage(). */
 void lineage_file_save(void *data, struct bytes lineage);
 
+/* log_tail.c */
+/* Returns the last entry that is not known to be committed and may restrict reads, or 0. If the log
+ * cannot be read, returns `last_index`. It blocks, so call it only while the node opens. */
+uint64_t log_tail_find_restriction(struct node *node, uint64_t last_index);
+
 /* saved_commit.c */
 /* Returns the commit position to save with a write to the log. The write must pass it to
  * log_store_set_committed(). */

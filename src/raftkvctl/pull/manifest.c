@@ -37,6 +37,15 @@ int pull_manifest_save(int at, const char *name, uint64_t revision,
     return r;
 }
 
+int pull_manifest_set_revision(int at, const char *name, uint64_t revision) {
+    _cleanup_close_ int fd = openat(at, name, O_WRONLY | O_CLOEXEC);
+    const uint64_t field = htole64(revision);
+
+    if (fd < 0 || pwrite(fd, &field, sizeof field, offsetof(struct manifest_header, revision)) < 0)
+        return -errno;
+    return fdatasync(fd) < 0 ? -errno : 0;
+}
+
 int pull_manifest_load(struct pull_manifest *manifest, int at, const char *name) {
     _cleanup_(buffer_deinit) struct buffer contents = BUFFER_NULL;
     _cleanup_close_ int fd = openat(at, name, O_RDONLY | O_CLOEXEC);

@@ -15,6 +15,9 @@ struct pull_manifest {
  * the directory. */
 [[nodiscard]] int pull_manifest_save(int at, const char *name, uint64_t revision,
                                      const struct tree_listing *files);
+/* Overwrites the revision in a manifest. A crash leaves the old or the new one, because the header
+ * lies within one sector. */
+[[nodiscard]] int pull_manifest_set_revision(int at, const char *name, uint64_t revision);
 /* Reads a manifest. Returns -EBADMSG if the file is incomplete, or is not a manifest. */
 [[nodiscard]] int pull_manifest_load(struct pull_manifest *manifest, int at, const char *name);
 /* Returns the path of the first entry of `files` that the manifest does not list, or NULL. */

@@ -22,13 +22,36 @@ enum { ABSENT_MIN_MS = 2000, ABSENT_MAX_MS = 20000 };
 
 /* ---- once ---- */
 
-static int read_keys(struct pull *pull) {
+static bool is_outage(const struct raftkv_failure *cause) {
+    return cause->code == RAFTKV_ERROR_NO_LEADER || cause->code == RAFTKV_ERROR_TIMEOUT ||
+           cause->code == RAFTKV_ERROR_UNAVAILABLE;
+}
+
+static int keep_directory(struct pull *pull) {
+    _cleanup_(tree_listing_deinit) struct tree_listing files = {0};
+    struct failure failure = {0};
+
+    if (pull_target_examine(&pull->target, &files, &failure) != 0)
+        return fail_local(pull->invocation, "%s", failure.message);
+    notice("The node's keys are older than the files, and no leader answers; keeping the files.");
+    pull_report_update(
+        &pull->report,
+        &(struct pull_update){.revision = pull->target.revision, .files = files.count}, NULL);
+    return 0;
+}
+
+static int read_and_update(struct pull *pull) {
     const struct raftkv_failure *cause = pull_read_keys(pull);
     struct failure failure = {0};
     int r;
 
+    if (pull->is_outdated) {
+        cause = pull_read_keys(pull);
+        if (cause && is_outage(cause))
+            return keep_directory(pull);
+    }
     if (!cause)
-        return 0;
+        return pull_update_directory(pull);
     r = transport_tcp_result(pull->client, cause, &failure);
     return fail_call(pull->invocation, r, NULL, &failure);
 }
@@ -37,11 +60,9 @@ static int read_keys(struct pull *pull) {
  * pull may have changed the files without running the command successfully. In that case, the
  * command runs even if this update fails or changes nothing. */
 static int pull_once(struct pull *pull) {
-    int status = read_keys(pull), command_status;
+    int status = read_and_update(pull);
+    int command_status = pull->target.command_due ? pull_run_command(pull) : 0;
 
-    if (status == 0)
-        status = pull_update_directory(pull);
-    command_status = pull->target.command_due ? pull_run_command(pull) : 0;
     return status ?: command_status;
 }
 

@@ -57,23 +57,32 @@ static void take_change(void *data, const struct raftkv_item *before,
     pull->retry_ms[PULL_UPDATE] = 0;
 }
 
+static bool starts_stale(const struct pull *pull) {
+    return pull->invocation->arguments->stale && !pull->has_read;
+}
+
 static void take_revision(void *data, uint64_t revision) {
     struct pull *pull = data;
+    bool is_stale = starts_stale(pull);
 
     pull->has_read = true;
-    if (pull->revision == 0)
+    if (is_stale && revision < pull->target.revision) {
+        pull->is_outdated = true;
+        pull->due[PULL_READ] = 0;
+    }
+    if (pull->revision == 0 && !pull->is_outdated)
         pull->revision = revision;
 }
 
 void pull_start_mirror(struct pull *pull) {
     const struct mirror_options options = {
         .limit_ms = pull->invocation->arguments->timeout_ms,
-        .starts_stale = pull->invocation->arguments->stale && !pull->has_read,
+        .starts_stale = starts_stale(pull),
         .exact = take_revision,
     };
 
     raftkv_mirror_free(pull->mirror);
-    pull->modes.is_current = false;
+    pull->is_outdated = pull->modes.is_current = false;
     pull->revision = 0;
     pull->mirror =
         mirror_new(pull->client, raftkv_prefix(pull->prefix), options, take_change, pull);
@@ -88,7 +97,7 @@ void pull_resume_mirror(struct pull *pull) {
 static bool has_result(const void *data) {
     const struct pull *pull = data;
 
-    return pull->revision > 0 || raftkv_mirror_failure(pull->mirror);
+    return pull->revision > 0 || pull->is_outdated || raftkv_mirror_failure(pull->mirror);
 }
 
 const struct raftkv_failure *pull_read_keys(struct pull *pull) {

@@ -29,6 +29,9 @@ struct pull {
      * or is in the middle of a change. */
     uint64_t revision;
     bool has_read; /* a mirror has been complete; later ones ignore --stale, and so never go back */
+    /* `mirror` has started stale, and is older than the directory, so it is not installed. The node
+     * may be behind, or the cluster may have been replaced; only a leader can tell which. */
+    bool is_outdated;
     /* While keys keep changing, the update is delayed until this time at most. LOOP_NEVER if no
      * change is waiting to be installed. */
     uint64_t burst_end;
@@ -48,7 +51,7 @@ struct pull {
 /* Discards pull's copy of the keys (`mirror`), and starts reading them again without waiting. */
 void pull_start_mirror(struct pull *pull);
 /* Reads the newest keys from the cluster into a new pull->mirror, and waits until that is done.
- * Returns NULL, or the reason why the keys cannot be read. */
+ * Returns NULL, or the reason why the keys cannot be read. With --stale, check `is_outdated`. */
 const struct raftkv_failure *pull_read_keys(struct pull *pull);
 void pull_resume_mirror(struct pull *pull);
 /* If `has_failed`, schedules a retry of the step, with a delay that grows after each failure.

@@ -214,6 +214,13 @@ int pull_target_examine(struct pull_target *target, struct tree_listing *files,
     return unlisted ? refuse_file(target, unlisted, failure) : 0;
 }
 
+void pull_target_note_unchanged(struct pull_target *target, uint64_t revision) {
+    if (revision != target->revision)
+        (void)pull_manifest_set_revision(target->work, target->command_due ? INSTALLED : CURRENT,
+                                         revision);
+    target->revision = revision;
+}
+
 int pull_target_note_command_done(struct pull_target *target, struct failure *failure) {
     target->command_due = false;
     if (renameat(target->work, INSTALLED, target->work, CURRENT) < 0 || fsync(target->work) < 0)

@@ -56,6 +56,9 @@ void pull_target_drop_candidate(const struct pull_target *target);
  * The caller must have synced the candidate. */
 [[nodiscard]] int pull_target_switch(struct pull_target *target, uint64_t revision,
                                      const struct tree_listing *files, struct failure *failure);
+/* Records that the installed version is also that of `revision`, so that --stale does not go back
+ * to a version in between. If the disk refuses, the old revision stays recorded. */
+void pull_target_note_unchanged(struct pull_target *target, uint64_t revision);
 [[nodiscard]] int pull_target_note_command_done(struct pull_target *target,
                                                 struct failure *failure);
 

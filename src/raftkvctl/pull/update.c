@@ -146,7 +146,7 @@ static int run_steps(struct pull_candidate *candidate, struct pull_update *updat
         return r;
     update->files = candidate->files.count;
     if (is_installed(candidate)) {
-        target->revision = update->revision;
+        pull_target_note_unchanged(target, update->revision);
         return 0;
     }
     r = sync_candidate(candidate, failure);

@@ -105,6 +105,28 @@ def test_a_service_starts_during_an_outage(raftkv, make_cluster):
         wait_until("the mirror follows", lambda: mirror.result()["app/colour"] == "red")
 
 
+def test_a_mirror_keeps_a_later_revision(raftkv, make_cluster):
+    cluster = make_cluster()
+    behind = cluster.followers()[0]
+    others = [node for node in cluster.nodes if node is not behind]
+    cluster.put(behind, b"app/colour", b"blue")
+    cluster.wait_until_all_are_equal()
+    behind.stop()
+    revision = cluster.put(cluster.leader(), b"app/colour", b"red").revision
+    cluster.wait_until_all_are_equal()
+    endpoints = ",".join(node.client_address for node in cluster.nodes)
+    with raftkv.Client(endpoints) as store, store.mirror("app/", stale=True) as mirror:
+        cluster.kill_all_at_once()
+        behind.start()
+        assert behind.contents()[b"app/colour"][0] == b"blue"
+        wait_until("the mirror notices the outage", lambda: mirror.stale)
+        assert mirror.copy() == {"app/colour": "red"} and mirror.revision >= revision
+        for node in others:
+            node.start()
+        cluster.put(behind, b"app/size", b"large")
+        wait_until("it follows", lambda: mirror.copy() == {"app/colour": "red", "app/size": "large"})
+
+
 @pytest.mark.parametrize(
     "call", ["get('failing')", "list('failing')", "watch('failing', from_revision=1).get()"]
 )
