@@ -1174,6 +1174,9 @@ These commands work only over TCP, except *elect --show*. Names form no hierarch
 	_compacted\_revision_, _history\_milliseconds_ and _history\_bytes_. _last\_backup_ is the Unix time of the last backup or
 	archived point, or 0 if none is known.
 
+	A change of leader does not count as an outage. If the node had a leader a second ago, and a majority answers but follows no
+	common leader, the node asks the members again, normally for up to two seconds.
+
 	In JSON, the object _health_ has _state_, _tolerated\_failures_ (how many voters may fail) and _problems_. The state is
 	_healthy_, _degraded_, _unavailable_ (writes fail) or _unknown_ (the node is not a current member, or too few members have
 	answered it). Finished repairs, the alarm _quota-near_, differing shared settings, a stuck turn to reboot, and clients whose

@@ -212,6 +212,12 @@ static bool is_undecided(const Raftkv__V1__StatusResponse *status, const struct 
     return false;
 }
 
+bool health_awaits_leader(const Raftkv__V1__StatusResponse *status) {
+    const struct survey survey = survey_members(status, 0);
+
+    return survey.answering > survey.voters / 2 && survey.following <= survey.voters / 2;
+}
+
 /* Adds the reason why writes fail, if they do. */
 static void add_outage(Raftkv__V1__Health *health, const Raftkv__V1__StatusResponse *status,
                        const struct survey *survey) {

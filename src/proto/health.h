@@ -15,6 +15,10 @@
  */
 Raftkv__V1__Health *health_judge(const Raftkv__V1__StatusResponse *status, uint64_t min_index);
 
+/* Whether a majority of the voters answers, but does not follow one leader that answers too. That
+ * is an outage only if it lasts, because the answers look the same while the leader changes. */
+bool health_awaits_leader(const Raftkv__V1__StatusResponse *status);
+
 enum health_topic {
     HEALTH_DIFFERENCES = 1 << 0,
     HEALTH_STUCK_TURN = 1 << 1,

@@ -124,6 +124,7 @@ scenarios = {
   'first_node': {'seeds': 12},
   'first_start': {'seeds': 60},
   'full_member': {'seeds': 6},
+  'handovers': {'seeds': 10},
   'idle_leases': {'seeds': 6},
   'keys_with_a_ttl': {'seeds': 10},
   'lagging': {'seeds': 6},

@@ -33,6 +33,13 @@ void etcd_add_statistics(const struct etcd *etcd, struct statistics *statistics)
 /* Serves /health on another server, which must be closed before the service. */
 void etcd_add_health_page(struct http_server *http, struct service *service);
 
+struct http_stream;
+typedef void (*etcd_probe_page)(struct service *service, struct http_stream *stream);
+/* Calls `respond`, unless the client has gone. If the leader may be changing, first waits for the
+ * next one, for up to a second. */
+void etcd_probe_after_handover(struct service *service, struct http_stream *stream,
+                               etcd_probe_page respond);
+
 /* Closes the adapter after all calls have ended. The loop frees the memory. Takes NULL; returns
  * NULL. */
 struct etcd *etcd_free(struct etcd *etcd);

@@ -11,6 +11,7 @@
 #include "proto/health.h"
 #include "service/auth/callers.h"
 #include "service/cluster/cluster.h"
+#include "service/cluster/leader_probe.h"
 #include "service/cluster/link_failures.h"
 #include "service/cluster/revocations.h"
 #include "service/cluster/shared_settings.h"
@@ -157,12 +158,16 @@ enum {
     REDIAL_MS = 10000,           /* a node dials again several times within this time */
     STATUS_ANSWER_MS = 2000,     /* for another member's own status */
     STATUS_ANSWER_MAX_MS = 5000, /* if a member's last answer was slow */
+    ASK_AGAIN_MS = 50,           /* while the members agree on no leader */
 };
 
-/* The answers to one status request with `cluster`. */
+/* The answers to one status request with `cluster`. While they show a majority without a common
+ * leader, the members are asked again, so that a change of leader is not taken for an outage. */
 struct collection {
     Raftkv__V1__MemberStatus *self;
     const char *standing; /* why this node gives no verdict; NULL: it gives one */
+    bool may_ask_again; /* false if this node knows already that the outage lasts */
+    uint64_t asked_at, deadline; /* host times: of the latest questions, and for all answers */
     size_t count;
     size_t missing;                               /* members that were asked and may still answer */
     Raftkv__V1__MemberStatus *members[SEATS_MAX]; /* owned, but where it is self */
@@ -304,6 +309,25 @@ static void collection_finish(struct call *call) {
     collection_free(collection);
 }
 
+static bool awaits_leader(struct collection *collection) {
+    Raftkv__V1__StatusResponse status = RAFTKV__V1__STATUS_RESPONSE__INIT;
+
+    status.n_members = collection->count;
+    status.members = collection->members;
+    return collection->may_ask_again && health_awaits_leader(&status);
+}
+
+static void collection_advance(struct call *call) {
+    struct collection *collection = call->state;
+
+    if (awaits_leader(collection))
+        call_move_deadline(call, MIN(collection->asked_at + ASK_AGAIN_MS, collection->deadline));
+    else if (collection->missing > 0)
+        call_move_deadline(call, collection->deadline);
+    else
+        collection_finish(call);
+}
+
 static void collection_answered(struct call *call, size_t seat,
                                 const Raftkv__V1__Response *response) {
     struct collection *collection = call->state;
@@ -317,13 +341,11 @@ static void collection_answered(struct call *call, size_t seat,
         collection->members[seat] = message_copy(&response->status->self->base);
         collection->members[seat]->answers = true;
         raftkv__v1__member_status__free_unpacked(member, NULL);
-    } else if (response && response->error) {
-        set_error(member, response->error->message);
-    } else {
-        set_error(member, "its answer makes no sense");
+    } else if (!member->answers) { /* otherwise its earlier answer counts */
+        set_error(member, response && response->error ? response->error->message
+                                                      : "its answer makes no sense");
     }
-    if (collection->missing == 0)
-        collection_finish(call);
+    collection_advance(call);
 }
 
 static const char *cause_of(const struct failure *failure) {
@@ -400,8 +422,17 @@ static uint64_t patience(const struct service *service) {
     return MIN(MAX(2 * longest, STATUS_ANSWER_MS), STATUS_ANSWER_MAX_MS);
 }
 
-static void ask(struct call *call, size_t seat, const struct server *server, uint64_t timeout) {
+static void send_question(struct call *call, size_t seat) {
     Raftkv__V1__StatusRequest status = RAFTKV__V1__STATUS_REQUEST__INIT;
+    struct collection *collection = call->state;
+
+    collection->questions[seat] = forward_send(call, REQUEST_OF(STATUS, status, &status),
+                                               collection->deadline - collection->asked_at,
+                                               collection->members[seat]->id, seat);
+    collection->missing++;
+}
+
+static void ask(struct call *call, size_t seat, const struct server *server) {
     struct service *service = call->service;
     struct collection *collection = call->state;
 
@@ -415,16 +446,55 @@ static void ask(struct call *call, size_t seat, const struct server *server, uin
     }
     collection->members[seat] = silent_member(server, HEALTH_ANSWER_IS_LATE);
     collection->members[seat]->is_late = true;
-    collection->questions[seat] =
-        forward_send(call, REQUEST_OF(STATUS, status, &status), timeout, server->id, seat);
+    send_question(call, seat);
     time_question(service, seat, server->id, collection->questions[seat]);
-    collection->missing++;
+}
+
+static void collect_own_status(struct call *call) {
+    Raftkv__V1__StatusResponse own = RAFTKV__V1__STATUS_RESPONSE__INIT;
+    struct collection *collection = call->state;
+
+    own.self = service_local_status(call->service);
+    expiring_clients_fill_status(call, own.self);
+    add_roles(call->service, &own);
+    learn_roles(collection, &own);
+    free_roles(&own);
+    collection->self = own.self;
+}
+
+/* Renews the answers that have arrived. Each one counts until the next has replaced it. */
+static void ask_again(struct call *call) {
+    struct collection *collection = call->state;
+    Raftkv__V1__MemberStatus *former_self = collection->self;
+    struct host *host = call->service->host;
+
+    collect_own_status(call);
+    for (size_t i = 0; i < collection->count; i++) {
+        const Raftkv__V1__MemberStatus *member = collection->members[i];
+
+        if (member == former_self)
+            collection->members[i] = collection->self;
+        else if (member->answers && !collection->questions[i] && host->linked(host, member->id))
+            send_question(call, i);
+    }
+    raftkv__v1__member_status__free_unpacked(former_self, NULL);
+    collection_advance(call);
+}
+
+static void collection_expire(struct call *call) {
+    struct collection *collection = call->state;
+
+    collection->asked_at = call->service->host->now(call->service->host);
+    if (collection->asked_at < collection->deadline)
+        ask_again(call);
+    else
+        collection_finish(call);
 }
 
 static const struct phase phase_collecting = {
     .name = "collecting status",
     .leave = collection_discard,
-    .expire = collection_finish,
+    .expire = collection_expire,
     .answered = collection_answered,
 };
 
@@ -432,22 +502,19 @@ static const struct phase phase_collecting = {
 static void collect(struct call *call) {
     struct service *service = call->service;
     const struct configuration *configuration = member_configuration(service->member);
-    uint64_t left = call_time_left(call), wait = patience(service), timeout = MIN(left, wait);
+    uint64_t left = call_time_left(call), wait = patience(service);
     struct collection *collection = xcalloc(1, sizeof *collection);
     const struct node_condition condition = service_condition(service);
     /* The members of an outdated list refuse its links, and would seem to be down. */
     bool asks = !condition_refuses(condition, USE_WAIT_FOR_LEADER);
-    Raftkv__V1__StatusResponse own = RAFTKV__V1__STATUS_RESPONSE__INIT;
 
-    call_move_deadline(call, service->host->now(service->host) + timeout);
-    collection->self = own.self = service_local_status(service);
-    expiring_clients_fill_status(call, own.self);
-    add_roles(service, &own);
-    learn_roles(collection, &own);
-    free_roles(&own);
+    collection->asked_at = service->host->now(service->host);
+    collection->deadline = collection->asked_at + MIN(left, wait);
     collection->standing = condition_standing(condition);
+    collection->may_ask_again = !collection->standing && service_had_leader_lately(service);
     collection->count = asks ? configuration->count : 0;
     call->state = collection;
+    collect_own_status(call);
     call->phase = &phase_collecting;
     service->cluster->collections++;
     for (size_t i = 0; i < collection->count; i++) {
@@ -456,14 +523,13 @@ static void collect(struct call *call) {
         if (server->id == service->identity->member_id)
             collection->members[i] = collection->self;
         else
-            ask(call, i, server, timeout);
+            ask(call, i, server);
     }
     /* After a restart the configuration may be one from before it was added. */
     if (configuration->count > 0 &&
         (!asks || !configuration_find(configuration, service->identity->member_id)))
         collection->members[collection->count++] = collection->self;
-    if (collection->missing == 0)
-        collection_finish(call);
+    collection_advance(call);
 }
 
 static void execute_status(struct call *call) {

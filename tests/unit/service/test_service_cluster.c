@@ -187,6 +187,27 @@ static void the_status_of_the_cluster_keeps_an_earlier_deadline(void **state) {
     caller_clear(&caller);
 }
 
+static void the_members_are_asked_again_while_they_agree_on_no_leader(void **state) {
+    struct caller caller = {0};
+
+    (void)state;
+    world.view.leader = NODE_C;
+    ask(&caller, status_request(true));
+    answer_status(0, NODE_B, 28, 28);
+    answer_status(1, NODE_C, 28, 28);
+    pass(50);
+    assert_int_equal(world.sent_count, 4);
+    answer_status(2, NODE_B, 30, 30);
+    answer_question_with_error(NODE_C, question(3)->forward_id, ERROR_UNAVAILABLE);
+    assert_int_equal(caller.answers, 0);
+    pass(1950);
+    assert_body(&caller, RAFTKV__V1__RESPONSE__BODY_STATUS);
+    assert_int_equal(caller.response->status->members[1]->applied_index, 30);
+    assert_int_equal(caller.response->status->members[2]->applied_index, 28);
+    assert_string_equal(caller.response->status->health->problems[0], "there is no leader");
+    caller_clear(&caller);
+}
+
 static void an_error_or_the_status_of_someone_else_is_no_answer(void **state) {
     struct caller caller = {0};
 
@@ -404,6 +425,7 @@ int main(void) {
         TEST(the_status_of_the_cluster_asks_every_other_member),
         TEST(a_member_that_does_not_answer_is_shown_as_silent_after_2_seconds),
         TEST(the_status_of_the_cluster_keeps_an_earlier_deadline),
+        TEST(the_members_are_asked_again_while_they_agree_on_no_leader),
         TEST(an_error_or_the_status_of_someone_else_is_no_answer),
         TEST(a_status_that_was_asked_by_another_member_is_local),
         TEST(only_so_many_may_ask_for_the_whole_cluster_at_once),

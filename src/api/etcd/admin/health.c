@@ -39,13 +39,44 @@ static void respond_check(struct http_stream *stream, const char *failure) {
     respond_health(stream, reason);
 }
 
-/* A request for /health that waits for the leader. */
+/* A request for a page that waits for the leader. */
 struct probe {
     struct http_stream *stream; /* NULL: the client is gone */
+    struct service *service;
+    etcd_probe_page respond; /* for etcd_probe_after_handover() */
 };
 
 static void probe_aborted(void *data) {
     ((struct probe *)data)->stream = NULL;
+}
+
+/* `reply` must free the probe. */
+static struct service_caller start_probe(struct probe probe, service_reply reply) {
+    static const struct http_stream_events events = {.aborted = probe_aborted};
+    struct probe *copy = xmemdup(&probe, sizeof probe);
+
+    http_stream_attach(probe.stream, &events, copy);
+    return (struct service_caller){.door = ETCD_DOOR, .reply = reply, .data = copy};
+}
+
+static void handover_ended(void *data, const Raftkv__V1__Response *) {
+    struct probe *probe = data;
+
+    if (probe->stream)
+        probe->respond(probe->service, probe->stream);
+    free(probe);
+}
+
+void etcd_probe_after_handover(struct service *service, struct http_stream *stream,
+                               etcd_probe_page respond) {
+    struct service_caller caller;
+
+    if (!service_may_be_in_handover(service)) {
+        respond(service, stream);
+        return;
+    }
+    caller = start_probe((struct probe){stream, service, respond}, handover_ended);
+    service_await_handover(service, &caller);
 }
 
 static void probe_answered(void *data, const Raftkv__V1__Response *response) {
@@ -60,13 +91,9 @@ static void probe_answered(void *data, const Raftkv__V1__Response *response) {
 }
 
 static void confirm_leader(struct service *service, struct http_stream *stream) {
-    static const struct http_stream_events events = {.aborted = probe_aborted};
-    struct probe *probe = xmalloc(sizeof *probe);
-    const struct service_caller caller = {
-        .door = ETCD_DOOR, .reply = probe_answered, .data = probe};
+    const struct service_caller caller =
+        start_probe((struct probe){.stream = stream}, probe_answered);
 
-    probe->stream = stream;
-    http_stream_attach(stream, &events, probe);
     service_confirm_leader(service, &caller);
 }
 
@@ -76,11 +103,14 @@ static bool fails_for(const struct http_stream *stream, const Raftkv__V1__Member
            !http_query_has(stream, "exclude", etcd_alarm_name(alarm));
 }
 
-static void serve_health(void *data, struct http_stream *stream) {
-    struct service *service = data;
+static bool asks_for_liveness(const struct http_stream *stream) {
+    return http_query_has(stream, "serializable", "true");
+}
+
+static void check_health(struct service *service, struct http_stream *stream) {
     Raftkv__V1__MemberStatus *status = service_local_status(service);
     const char *not_serving = service_refuses(service, USE_PROBE_LINEARIZABLE);
-    bool is_liveness_probe = http_query_has(stream, "serializable", "true");
+    bool is_liveness_probe = asks_for_liveness(stream);
 
     /* A damaged file of keys does not fail a liveness probe. A failed probe would get the member
      * killed, and the member might not start again. */
@@ -98,6 +128,13 @@ static void serve_health(void *data, struct http_stream *stream) {
     else
         confirm_leader(service, stream);
     raftkv__v1__member_status__free_unpacked(status, NULL);
+}
+
+static void serve_health(void *service, struct http_stream *stream) {
+    if (asks_for_liveness(stream))
+        check_health(service, stream);
+    else
+        etcd_probe_after_handover(service, stream, check_health);
 }
 
 /* As in etcd, gRPC's health check reports only that the port is serving. Any service name other
