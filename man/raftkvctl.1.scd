@@ -1795,7 +1795,8 @@ The child also drops some inherited settings:
 also refuses to run if a variable selects another node or another user's files. To proceed, name the target with *--name*= or, for
 *leave*, *--directory*=.
 
-Of these variables, *init* and *join* use only _$RAFTKV\_TLS_, and *join* of a user also _$RAFTKV\_CLUSTER_. If root has the _$HOME_ of another user, as under *sudo -E*, the
+Of these variables, *init* and *join* use only _$RAFTKV\_TLS_, and *join* also _$RAFTKV\_CLUSTER_, with which it refuses a
+node's token. If root has the _$HOME_ of another user, as under *sudo -E*, the
 certificate of _admin_ goes to root's own home, unless _$HOME/.config/raftkv_ exists.
 
 _RAFTKV_CLUSTER_

@@ -26,7 +26,7 @@ int fail_status(struct invocation *invocation, int status, const char *format, .
 }
 
 static int fail_escaped(struct invocation *invocation, enum error_code code, const char *message,
-                      bool outcome_unknown) {
+                        bool outcome_unknown) {
     _cleanup_free_ char *escaped = NULL;
     bool sentence = message[0] && message[strlen(message) - 1] == '.';
     const char *addition = sentence ? " The outcome is unknown: it may or may not take effect."
@@ -41,7 +41,8 @@ static int fail_escaped(struct invocation *invocation, enum error_code code, con
 }
 
 /* A node's refusal concerns one request, but the user reads it as the result of the command. */
-static int fail_unfinished(struct invocation *invocation, enum error_code code, const char *message) {
+static int fail_unfinished(struct invocation *invocation, enum error_code code,
+                           const char *message) {
     static const char *const claims[] = {"nothing happened", "nothing was changed"};
     bool denies_changes = error_denies_changes(code);
     _cleanup_free_ char *corrected = NULL;
@@ -54,8 +55,8 @@ static int fail_unfinished(struct invocation *invocation, enum error_code code, 
             corrected = xasprintf("%.*s more was changed%s", (int)(strchr(claim, ' ') - message),
                                   message, claim + strlen(claims[i]));
     }
-    status = fail_escaped(invocation, denies_changes ? ERROR_UNAVAILABLE : code, corrected ?: message,
-                          false);
+    status = fail_escaped(invocation, denies_changes ? ERROR_UNAVAILABLE : code,
+                          corrected ?: message, false);
     invocation->failure.code = code; /* the hint is about the cause */
     return status;
 }
@@ -90,7 +91,9 @@ static int keep_fault(struct invocation *invocation, const struct failure *failu
 }
 
 int fail_with(struct invocation *invocation, const struct failure *failure) {
-    return keep_fault(invocation, failure, fail_named(invocation, failure->code, failure->message, failure->outcome_unknown));
+    return keep_fault(
+        invocation, failure,
+        fail_named(invocation, failure->code, failure->message, failure->outcome_unknown));
 }
 
 int fail_result(struct invocation *invocation, int r, const struct failure *failure) {
@@ -116,7 +119,8 @@ int fail_call(struct invocation *invocation, int r, const Response *response,
         return fail_result(invocation, r, failure);
     invocation->failure.unreachable = true;
     invocation->failure.endpoints_origin = invocation->route ? invocation->route->origin : NULL;
-    return keep_fault(invocation, failure, fail_local(invocation, "no node could be reached: %s", failure->message));
+    return keep_fault(invocation, failure,
+                      fail_local(invocation, "no node could be reached: %s", failure->message));
 }
 
 static void describe_failure(const struct command_failure *failure, FILE *file) {
@@ -125,7 +129,8 @@ static void describe_failure(const struct command_failure *failure, FILE *file) 
     if (shown)
         fprintf(file, "raftkvctl: %s\n", shown);
     if (failure->unreachable)
-        hint_for_unreachable(file, failure->fault, failure->message, failure->endpoints_origin, failure->tls);
+        hint_for_unreachable(file, failure->fault, failure->message, failure->endpoints_origin,
+                             failure->tls);
     else if (failure->code != ERROR_OK)
         hint_for_error(file, failure->code, failure->fault, failure->message);
     fputs(failure->advice ?: "", file);
@@ -134,8 +139,11 @@ static void describe_failure(const struct command_failure *failure, FILE *file) 
 void command_failure_print(struct command_failure *failure, FILE *file) {
     _cleanup_free_ char *text = NULL;
     size_t size;
-    FILE *memory = open_memstream(&text, &size);
+    FILE *memory;
 
+    if (!failure->message && !failure->advice && !failure->unreachable && failure->code == ERROR_OK)
+        return;
+    memory = open_memstream(&text, &size);
     check(memory);
     describe_failure(failure, memory);
     check(fclose(memory) == 0);

@@ -133,6 +133,9 @@ int own_target_check(struct invocation *invocation, const struct arguments *argu
         variable = selects_other_user(arguments, count > 0 || without_file);
     if (!variable && count == 1)
         variable = selects_other_node(arguments, nodes);
+    /* Otherwise the confirmation would name a cluster that the command may not act on. */
+    if (arguments->cluster && count != 1)
+        variable = CLUSTER_VARIABLE;
     if (!variable)
         return 0;
     return fail_usage(invocation,

@@ -47,6 +47,11 @@ static int check_options(struct task *task, const struct invitation_token *token
                                "--%s cannot be used with this token, which invites the %s %s.",
                                option_name(id), task->kind, token->name);
     }
+    if (task->arguments->cluster && token->is_node)
+        return failure_set(&task->failure, ERROR_INVALID_ARGUMENT,
+                           "$" CLUSTER_VARIABLE " is only for a user's token, but this one invites "
+                           "the node %s. Unset it.",
+                           token->name);
     return 0;
 }
 

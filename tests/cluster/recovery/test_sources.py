@@ -5,10 +5,11 @@ import re
 
 import pytest
 
-from lib.cluster import free_port
+from lib.cluster import RAFTKVCTL, free_port, run
 from lib.ctl import Ctl, over_tcp, printed_command
 from lib.machines import write
 from lib.pulling import write_tree
+from lib.rights import needs_namespaces
 
 USAGE, DIFFERS, INCOMPLETE, INVALID = 2, 6, 7, 11
 
@@ -88,6 +89,16 @@ def test_an_export_that_was_cut_or_is_damaged_changes_nothing(target):
         assert "No key was written" in result.stderr
     target("diff", "app/same", "--source=-", "--from=1", input=whole, status=INVALID)
     assert state(target) == before
+
+
+@needs_namespaces
+def test_an_endless_export_does_not_fill_the_disk(target, directory):
+    script = """mount -t tmpfs -o size=80M tmpfs "$TMPDIR"; item=$1; shift; yes "$item" | "$@" """
+    item = export(("app/same", "x" * 100_000))
+    words = RAFTKVCTL, *target.where, "diff", "--prefix=app/", "--source=-"
+    (small := directory / "small").mkdir()
+    result = run("unshare", "--mount", "sh", "-ec", script, "sh", item, *words, variables={"TMPDIR": small})
+    assert "half of the free space" in result.stderr and "40 MiB" in result.stderr
 
 
 def test_skip_counts_the_selected_keys_of_an_export(target, directory):

@@ -64,6 +64,7 @@ def test_a_developer_promotes_a_prefix_and_undoes_that(network):
     assert laptop.ok("get", "app/colour", "--cluster=staging")["value"] == "green"
     assert "one of your clusters (production, staging)" in laptop.ctl("status").stderr
 
+    assert "selects another cluster" in laptop.ctl("recover", "--yes", RAFTKV_CLUSTER="staging").stderr
     laptop.ok("leave", "--cluster=staging", "--yes")
     assert [path.name for path in clusters.iterdir()] == ["production"]
     assert laptop.ok("whoami", "--cluster=production")["user"] == "dev"
@@ -80,6 +81,7 @@ def test_root_on_a_member_never_acts_on_its_own_node_in_place_of_a_named_cluster
     refusal(own.ctl("init", "--cluster=other"), USAGE)
     for_node = other.ok("invite", "db-9")["token"]
     assert "--cluster cannot be used" in own.ctl("join", "--cluster=new", for_node).stderr
+    assert "only for a user's token" in own.ctl("join", for_node, RAFTKV_CLUSTER="other").stderr
     own.ok("leave", "--yes", "--force", RAFTKV_CLUSTER="other")
     assert not (own.home / ".config/raftkv/clusters/other").exists()
     assert own.ok("whoami")["user"] == "admin" and values(own) == {}
