@@ -158,6 +158,14 @@ def test_the_library_reads_the_variable_unless_the_program_has_chosen(home):
     assert home.keys() == ({b"file", b"endpoints"}, {b"plain", b"configured"})
 
 
+def test_a_program_can_name_its_cluster(home):
+    with Console(home.usual.client_address, **home.variables) as program:
+        program.send("cluster stagign", "cluster staging")
+        assert "no cluster named stagign" in program.next("cluster")
+        assert program.next("cluster") == "ok" and program.put("named") == "ok"
+    assert home.keys() == (set(), {b"named"})
+
+
 def test_the_library_creates_no_client_for_an_unknown_name(home):
     console = BUILD / "tests/lib/programs/library-console"
     assert run(console, input="", variables=home.variables | {"RAFTKV_CLUSTER": "staging"}).returncode == 0

@@ -40,6 +40,12 @@ static void configure(const char *file) {
     print_result("configure", r == 0 ? NULL : raftkv_client_failure(client));
 }
 
+static void configure_cluster(const char *name) {
+    int r = raftkv_client_configure_cluster(client, name);
+
+    print_result("cluster", r == 0 ? NULL : raftkv_client_failure(client));
+}
+
 static void set_timeout(const char *milliseconds) {
     raftkv_client_set_timeout(client, (uint32_t)strtoul(milliseconds, NULL, 10));
 }
@@ -207,6 +213,7 @@ static void execute(char *line) {
     } commands[] = {
         {"version", print_version},
         {"configure", configure},
+        {"cluster", configure_cluster},
         {"timeout", set_timeout},
         {"ttl", set_ttl},
         {"follow-members", follow_members},
