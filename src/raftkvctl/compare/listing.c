@@ -12,6 +12,9 @@ enum {
     ITEM_COST = 256, /* an item costs as much as this many bytes, in addition to its own */
     SMALLEST_PAGE_BYTES = SMALLEST_PAGE_ITEMS * ITEM_COST,
     SCALE_MAX = 64,
+    /* A large folder is probably followed by others, so the next pages have only one key. They do
+     * not show the size of their folders, so an ordinary page checks that again. */
+    PROBES_MAX = 7,
 };
 
 bool listing_is_filtered(const struct arguments *arguments) {
@@ -137,6 +140,17 @@ static void skip_folder(struct listing *listing) {
         !can_hold_key(bytes_in(request->prefix), bytes_in(request->from), bytes_in(request->to));
 }
 
+static void plan_next_page(struct listing *listing, size_t cost_of_folder) {
+    if (listing->probes > 0) {
+        listing->probes = cost_of_folder > 0 ? listing->probes - 1 : 0;
+    } else if (cost_of_folder >= SMALLEST_PAGE_BYTES) {
+        listing->probes = PROBES_MAX;
+        listing->scale = 1;
+    } else {
+        listing->scale = MIN(2 * listing->scale, SCALE_MAX);
+    }
+}
+
 int listing_next(struct listing *listing, uint64_t wanted) {
     struct invocation *invocation = listing->invocation;
     Raftkv__V1__ListRequest *request = &listing->request;
@@ -147,7 +161,7 @@ int listing_next(struct listing *listing, uint64_t wanted) {
     int status;
 
     if (listing_is_filtered(invocation->arguments)) {
-        request->limit = listing->scale * SMALLEST_PAGE_ITEMS;
+        request->limit = listing->probes > 0 ? 1 : listing->scale * SMALLEST_PAGE_ITEMS;
         request->max_bytes = (uint64_t)listing->scale * SMALLEST_PAGE_BYTES;
     } else if (!request->count_only) {
         request->limit = (uint32_t)MIN(wanted ?: UINT64_MAX, LIST_ITEMS_DEFAULT);
@@ -170,6 +184,6 @@ int listing_next(struct listing *listing, uint64_t wanted) {
     cost_of_folder = select_rows(listing);
     if (cost_of_folder > 0)
         skip_folder(listing);
-    listing->scale = cost_of_folder >= SMALLEST_PAGE_BYTES ? 1 : MIN(2 * listing->scale, SCALE_MAX);
+    plan_next_page(listing, cost_of_folder);
     return 0;
 }

@@ -29,6 +29,7 @@ struct listing {
     struct buffer bound;             /* its start, after a folder was skipped */
     struct buffer folder;            /* the last one that needs no further reading */
     uint32_t scale;                  /* the size of the next page, in smallest pages */
+    unsigned probes;                 /* how many of the next pages have only one key instead */
 };
 
 /* Whether the command line has patterns or --depth, so that not every key is a row. */
