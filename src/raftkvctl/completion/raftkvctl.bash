@@ -65,7 +65,11 @@ __raftkvctl_split() {
 # Offers the keys and folders of one level that start with $1. $2 is the end of the word as it was typed, which
 # bash replaces. Each reply is that text and the quoted rest of a key, so no key is ever expanded.
 __raftkvctl_keys() {
-    local typed=${2%"$escape"} most=1000 listed keys=() key rest
+    local typed=$2 most=1000 listed keys=() key rest
+    # After sudo, bash-completion passes the previous word or the "=" in place of an empty word.
+    [[ ${COMP_LINE:0:COMP_POINT} == *"$typed" ]] || typed=${COMP_WORDS[COMP_CWORD]}
+    [[ $typed != [=:] ]] || typed=
+    typed=${typed%"$escape"}
     listed=$(__raftkvctl_ask list --stale --keys-only --depth=1 --limit=$((most + 1)) -- "$1") || return 0
     [ -z "$listed" ] || mapfile -t keys <<< "$listed"
     for key in "${keys[@]}"; do
@@ -122,7 +126,7 @@ _raftkvctl() {
         *=DIR) offer=(-d) ;;
         --*cluster=NAME) offer=(-W "$(__raftkvctl_clusters)") ;;
         *=KEY | *=PREFIX)
-            __raftkvctl_keys "${word#*=}" "$2"
+            __raftkvctl_keys "${word#*=}" "${2-}"
             return
             ;;
         esac
@@ -133,7 +137,7 @@ _raftkvctl() {
         case ${positional[0]-}:${#positional[@]}:$dashes in
         get:1:* | put:1:* | edit:1:* | delete:1:* | list:1:* | history:1:* | diff:1:* | revert:1:* | usage:1:* | \
             rollout:1:* | pull:1:* | push:2:* | watch:*:)
-            __raftkvctl_keys "$word" "$2"
+            __raftkvctl_keys "$word" "${2-}"
             return
             ;;
         esac

@@ -66,44 +66,50 @@ static void catch_signals(void) {
             sigaction(numbers[i], &action, NULL);
 }
 
-static int start_program(int input, pid_t *ret) {
-    struct user_program program = {.input = input, .output = STDOUT_FILENO};
-    const char *chosen = chosen_pager();
+static int start_program(const struct user_program *program, pid_t *ret) {
+    _cleanup_free_ char *chosen = xstrdup(chosen_pager() ?: "");
 
-    sigprocmask(SIG_SETMASK, NULL, &program.mask);
     setenv("LESS", getenv("RAFTKV_LESS") ?: "FRSXMK", true);
     setenv("LESSCHARSET", "utf-8", true);
     if (has_borrowed_rights()) {
         setenv("LESSSECURE", "1", true);
-        return user_program_start(&program, "less", ret);
+        return user_program_start(program, "less", ret);
     }
-    if (chosen) {
-        int r = user_program_start(&program, chosen, ret);
+    if (*chosen) {
+        int r = user_program_start(program, chosen, ret);
 
         if (r == 0)
             return 0;
         warning("Cannot run the pager \"%s\": %s.", chosen, user_program_error(r));
     }
-    return user_program_start_any(&program, (const char *[]){"less", "pager", "more", NULL}, ret);
+    return user_program_start_any(program, (const char *[]){"less", "pager", "more", NULL}, ret);
 }
 
 /* Returns the stream to the pager, or the terminal if no pager can be started. */
 static FILE *start(void) {
-    int ends[2], r;
+    struct user_program program = {.output = STDOUT_FILENO};
+    int ends[2];
+    sigset_t all;
     pid_t pid;
 
     progress_end();
     if (pipe2(ends, O_CLOEXEC) < 0)
         return pager.terminal;
+    program.input = ends[0];
     catch_signals();
-    r = start_program(ends[0], &pid);
+    /* The handler must know of the pager as soon as that runs. */
+    sigfillset(&all);
+    sigprocmask(SIG_BLOCK, &all, &program.mask);
+    if (start_program(&program, &pid) == 0) {
+        pager.input = ends[1];
+        pager.pid = pid;
+    }
+    sigprocmask(SIG_SETMASK, &program.mask, NULL);
     close(ends[0]);
-    if (r < 0) {
+    if (pager.pid == 0) {
         close(ends[1]);
         return pager.terminal;
     }
-    pager.input = ends[1];
-    pager.pid = pid;
     progress_disable();
     pager.pipe = fdopen(ends[1], "w");
     check(pager.pipe);

@@ -8,7 +8,7 @@ from contextlib import closing
 import pytest
 
 from documents import REPOSITORY
-from lib.cluster import RAFTKVCTL, WITHOUT_LEAKS
+from lib.cluster import RAFTKVCTL, WITHOUT_LEAKS, run
 from lib.ctl import Ctl
 from lib.fake_node import FakeNode
 from lib.processes import start_child
@@ -163,3 +163,18 @@ def test_no_ask_password_prevents_both_prompts(node, directory):
             wait_until("a call does not allow it", lambda: is_sent_with(0, "--no-ask-password"))
         finally:
             monitor.kill()
+
+
+@pytest.mark.parametrize(
+    "line, words, passed", [("get ", "get ''", "get"), ("get --prefix=", "get --prefix =", "= --prefix")]
+)
+def test_bash_completes_an_empty_word_after_sudo(node, line, words, passed):
+    """There, bash-completion calls the function, with other arguments than bash would."""
+    script = f"""{SET_UP["bash"]}; compopt() {{ :; }}
+        COMP_LINE='raftkvctl {line}' COMP_WORDS=(raftkvctl {words})
+        COMP_POINT=${{#COMP_LINE}} COMP_CWORD=$((${{#COMP_WORDS[@]}} - 1))
+        _raftkvctl raftkvctl {passed}; echo "${{COMPREPLY[@]}}" """
+    path = f"{RAFTKVCTL.parent}:{os.environ['PATH']}"
+    variables = dict(PATH=path, RAFTKV_ENDPOINTS=node.client_address, **WITHOUT_LEAKS)
+    offered = wait_until("Tab works", lambda: run("bash", "-c", script, variables=variables).stdout[:-1])
+    assert "app/" in offered.split()
