@@ -1222,7 +1222,8 @@ These commands work only over TCP, except *elect --show*. Names form no hierarch
 	*remove* _NAME_
 		Removes the member from the cluster. Fails with WouldLoseQuorum unless a majority of the remaining voters stores a test
 		entry within ten election timeouts. A voter with a full disk does not count, unless the cluster already refuses writes for
-		lack of space. In a cluster from *init*, the removal also revokes root's certificates on the member's machine.
+		lack of space. In a cluster from *init*, the removal also revokes root's certificates on the member's machine,
+		and clients can no longer use the node's certificate.
 
 	*--stale*
 		For *list*: read the node's local state, which may be out of date.
