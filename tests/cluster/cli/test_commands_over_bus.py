@@ -14,6 +14,7 @@ ELSEWHERE = {"accept", "reject", "watch", "lock", "elect"}
 ELSEWHERE |= {"metrics", "clients"}  # test_metrics.py
 ELSEWHERE |= {"bug-report"}  # test_bug_report.py
 ELSEWHERE |= {"singleton"}  # test_lock_reports.py
+ELSEWHERE |= {"edit"}  # test_edit.py
 ELSEWHERE |= {"proxy"}  # test_proxy.py: it works over TCP only
 ELSEWHERE |= {"rollout"}  # test_rollout.py
 ELSEWHERE |= {"recover"}  # test_emergencies.py
