@@ -373,14 +373,14 @@ def test_locks_do_not_slow_down_the_loop(cluster: Cluster) -> None:
 
 @pytest.mark.skipif(SANITIZED or not shutil.which("strace"), reason="needs strace alone")
 def test_a_blocking_call_only_sends_waits_and_receives(cluster: Cluster) -> None:
-    def system_calls(scenario: str) -> int:
-        # Do not count clock_gettime(), which is a system call on machines whose vDSO lacks it.
-        strace = ("strace", "--trace=!clock_gettime")
-        result = run(*strace, HOLDER, cluster.leader().client_address, scenario)
-        assert result.returncode == 0, result.stderr
-        return len(result.stderr.splitlines())
-
-    assert system_calls("many-calls") - system_calls("one-call") < 3.5 * 300
+    # Do not count clock_gettime(), which is a system call on machines whose vDSO lacks it.
+    strace = ("strace", "--trace=!clock_gettime")
+    result = run(*strace, HOLDER, cluster.leader().client_address, "many-calls")
+    assert result.returncode == 0, result.stderr
+    sends = [i for i, line in enumerate(result.stderr.splitlines()) if line.startswith("sendmsg(")]
+    # The library's timers add system calls to a few of the calls, the more the slower the machine is.
+    counts = sorted(later - earlier for earlier, later in zip(sends, sends[1:]))
+    assert len(counts) >= 300 and counts[len(counts) // 2] == 3, counts
 
 
 def test_callbacks_may_free_anything(cluster: Cluster) -> None:
