@@ -2,6 +2,7 @@
 
 import pytest
 
+import admin_client  # noqa: F401 (it defines the methods for users, members and maintenance)
 from etcd_client import Grpc, Json
 from lib.cluster import Node
 from lib.real_etcd import RealEtcd
