@@ -197,7 +197,7 @@ drop-in with an empty value.
 
 *EtcdTokenLifetimeSec*=
 	How long the etcd port accepts a token after the login, or after its last use on this member. Clients then log in again; streams that are
-	already open continue, and an expired token can still renew leases. The members' clocks must differ by much less than this.
+	already open continue, and an expired token can still renew its user's leases. The members' clocks must differ by much less than this.
 	0 sets no limit.
 	Takes a time span from 0s to 365d. Default: _5min_.
 	Changes take effect on reload.

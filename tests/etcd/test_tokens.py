@@ -2,6 +2,8 @@
 
 from signal import SIGHUP
 
+import pytest
+
 from etcd_client import EtcdError, error_of
 from lib.clocks import Clock
 from lib.cluster import RAFTKVCTL, run
@@ -30,6 +32,10 @@ def is_refused(client):
         assert error.args == INVALID_TOKEN
         return True
     return False
+
+
+def renew(client, lease):
+    return client.stream("LeaseKeepAlive", dict(ID=lease)).receive().TTL
 
 
 def reload(node, *settings):
@@ -85,16 +91,13 @@ def test_an_expired_token_only_renews_leases(make_node, connect, transport, dire
     def as_user(name):
         return connect(node, transport, token=log_in(connect(node), name))
 
-    def renew(client, lease):
-        return client.stream("LeaseKeepAlive", dict(ID=lease)).receive().TTL
-
     web, other = as_user("web"), as_user("other")
     live, ended = (web.call("LeaseGrant", TTL=600).ID for _ in range(2))
     others = other.call("LeaseGrant", TTL=600).ID
     web.call("LeaseRevoke", ID=ended)
     clock.set(6 * 60)
     assert (renew(web, live), renew(web, ended), renew(other, others)) == (600, 0, 600)
-    assert error_of(renew, web, others)[0] == 7
+    assert error_of(renew, web, others) == INVALID_TOKEN
     lease = dict(ID=live)
     calls = dict(Range=dict(key=b"k"), LeaseGrant=dict(TTL=60), LeaseRevoke=lease, LeaseTimeToLive=lease)
     for method, fields in calls.items():
@@ -104,6 +107,31 @@ def test_an_expired_token_only_renews_leases(make_node, connect, transport, dire
     root.call("UserChangePassword", name="web", password=PASSWORD)
     root.call("UserDelete", name="other")
     assert error_of(renew, web, live) == error_of(renew, other, others) == INVALID_TOKEN
+
+
+@pytest.mark.parametrize("shares_leases", ["no", "yes"])
+def test_an_expired_token_renews_no_lease_of_another_user(make_cluster, connect, directory, shares_leases):
+    """The follower knows of the expiry, and the leader knows the owners."""
+    cluster = make_cluster(2, settings=[f"EtcdAccessRules={shares_leases}"])
+    node, clock = cluster.followers()[0], Clock(directory / "clock")
+    node.stop()
+    node.start(**clock.variables)
+    cluster.leader()
+    for name in "web", "other":
+        connect(node).call("UserAdd", name=name, password=PASSWORD)
+    ownerless = connect(node).call("LeaseGrant", TTL=600).ID
+    add_root(connect(node))
+
+    def as_user(name):
+        return connect(node, token=log_in(connect(node), name))
+
+    root, web, other = map(as_user, ("root", "web", "other"))
+    leases = {user: user.call("LeaseGrant", TTL=600).ID for user in (root, web, other)}
+    clock.set(6 * 60)
+    for user in root, web:
+        assert renew(user, leases[user]) == renew(user, ownerless) == 600
+        assert error_of(renew, user, leases[other]) == INVALID_TOKEN
+    assert renew(as_user("root"), leases[other]) == 600
 
 
 def test_by_default_a_token_lasts_five_minutes_from_its_last_use(make_node, connect, directory):

@@ -84,10 +84,19 @@ static void drop(struct service *service, uint64_t id) {
     leases_remove(service->leases, lease);
 }
 
+/* The state records no owner for the leases of administrators, and for open leases. */
+static bool is_of_other_user(const struct call *call, const struct lease *lease) {
+    const struct kv_user *user = rights_find_user(call->service->access, &call->caller.asker);
+
+    return lease->user > 0 && !(user && user->stored->id == lease->user);
+}
+
 struct lease *leases_find_for(const struct call *call, uint64_t id) {
     struct lease *lease = leases_find_granted(call->service, id);
     uint64_t user = rights_lease_owner(call->service->access, &call->caller.asker);
 
+    if (lease && call->caller.asker.ticket_has_expired && is_of_other_user(call, lease))
+        return NULL;
     if (!lease || user == 0)
         return lease;
     if (lease->user != user)

@@ -50,7 +50,7 @@ static const struct etcd_status by_code[ERROR_CODE_COUNT] = {
 
 struct etcd_status etcd_unauthenticated(const struct asker *asker, bool has_token) {
     if (has_token)
-        return (struct etcd_status){RPC_UNAUTHENTICATED, "etcdserver: invalid auth token"};
+        return (struct etcd_status){RPC_UNAUTHENTICATED, ETCD_INVALID_TOKEN};
     if (asker->user[0])
         return by_code[ERROR_PERMISSION_DENIED];
     return (struct etcd_status){RPC_INVALID_ARGUMENT, "etcdserver: user name is empty"};

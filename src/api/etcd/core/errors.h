@@ -14,6 +14,7 @@
 #define ETCD_COMPACTED "etcdserver: mvcc: required revision has been compacted"
 #define ETCD_LEASE_NOT_FOUND "etcdserver: requested lease not found"
 #define ETCD_PERMISSION_DENIED "etcdserver: permission denied"
+#define ETCD_INVALID_TOKEN "etcdserver: invalid auth token"
 #define ETCD_NO_LEADER "etcdserver: no leader"
 
 struct etcd_status {
