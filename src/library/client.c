@@ -277,6 +277,10 @@ void client_set_tls_choice(struct raftkv_client *client, const struct tls_choice
     client->files.parsed = tls_credentials_free(client->files.parsed);
 }
 
+bool client_certificate_is_overdue(struct raftkv_client *client) {
+    return secure_files_are_overdue(&client->files);
+}
+
 void client_set_replaced_memory(struct raftkv_client *client, struct replaced_memory *memory) {
     client->replaced = memory;
 }

@@ -6,12 +6,14 @@
 #include <stdcountof.h>
 #include <sys/socket.h>
 #include <sys/stat.h>
+#include <time.h>
 
 #include "base/address.h"
 #include "base/check.h"
 #include "base/environment.h"
 #include "base/limits.h"
 #include "tls/contents.h"
+#include "tls/expiry.h"
 #include "tls/usable.h"
 #include "tls/user.h"
 
@@ -132,11 +134,27 @@ void secure_files_share(struct secure_files *files, const struct secure_files *m
     memcpy(files->digest, model->digest, sizeof files->digest);
 }
 
+bool secure_files_are_overdue(struct secure_files *files) {
+    const time_t now = time(NULL);
+
+    if (!files->parsed || !tls_certificate_is_overdue(files->parsed, now))
+        return false;
+    return load_if_changed(files, &(struct failure){0}) != 0 ||
+           tls_certificate_is_overdue(files->parsed, now);
+}
+
+/* systemd copies the credentials of a unit only when it starts the unit. */
+static bool are_credentials_of_unit(const struct secure_files *files) {
+    const char *of_unit = tls_directory_of_unit(OWN_ENVIRONMENT);
+    _cleanup_free_ char *directory = of_unit ? secure_files_directory(files) : NULL;
+
+    return directory && strcmp(directory, of_unit) == 0;
+}
+
 int secure_begin(struct tls **ret, struct secure_files *files, const char *address, bool can_wait,
                  struct failure *failure) {
     char host[ADDRESS_MAX + 1];
-    const struct tls_options options = {
-        .role = TLS_DIALS_HOST, .host = host, .can_wait = can_wait, .rereads = true};
+    struct tls_options options = {.role = TLS_DIALS_HOST, .host = host, .can_wait = can_wait};
     struct tls *tls;
     unsigned port;
     int r = load_if_changed(files, failure);
@@ -145,6 +163,8 @@ int secure_begin(struct tls **ret, struct secure_files *files, const char *addre
     if (r != 0 || !files->parsed)
         return r;
     check(address_split(address, host, &port) == 0);
+    options.rereads =
+        !tls_certificate_is_overdue(files->parsed, time(NULL)) && !are_credentials_of_unit(files);
     tls = tls_new(files->parsed, &options);
     if (tls_has_failed(tls)) {
         r = failure_set(failure, ERROR_INVALID_ARGUMENT, "%s.", tls_reason(tls));

@@ -31,6 +31,10 @@ void secure_files_share(struct secure_files *files, const struct secure_files *m
 /* Returns the directory that contains the CA file (malloc'd), or NULL. */
 char *secure_files_directory(const struct secure_files *files);
 
+/* Whether the certificate should have been renewed long ago. The files are read again only if the
+ * parsed one is overdue. */
+bool secure_files_are_overdue(struct secure_files *files);
+
 /* Starts a TLS session with the node at `address`. The files are read each time, so that changes
  * apply to the next connection. While they cannot be read, the last ones apply. *ret is NULL if TLS
  * is not configured. `can_wait` lets the node serve other handshakes first. Returns 0, or an error

@@ -12,6 +12,12 @@ static int64_t lifetime_of(const X509 *certificate) {
     return certificate_validity(certificate).until - certificate_start(certificate);
 }
 
+bool tls_certificate_is_overdue(const struct tls_credentials *credentials, int64_t now) {
+    const X509 *own = sk_X509_value(credentials->chain, 0);
+
+    return own && now >= certificate_warn_from(certificate_validity(own).until, lifetime_of(own));
+}
+
 static void report(struct visitor visitor, enum tls_expiring kind, const X509_NAME *name,
                    const ASN1_TIME *until, int64_t lifetime) {
     int64_t end = certificate_seconds(until);

@@ -19,6 +19,10 @@ struct tls_expiry {
     bool ends_with_issuer;
 };
 
+/* Whether the credentials have a certificate that is in the last tenth of its lifetime, or past it.
+ */
+bool tls_certificate_is_overdue(const struct tls_credentials *credentials, int64_t now);
+
 typedef void (*tls_expiry_cb)(void *data, const struct tls_expiry *expiry);
 
 /* Calls visit() for each certificate and CRL. The credentials must include a certificate. */

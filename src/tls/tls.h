@@ -111,5 +111,5 @@ bool tls_begins_with(uint8_t first);
 /* Whether a client's first bytes (its ClientHello) say that its handshake can wait, so that other
  * handshakes may be served first. */
 bool tls_hello_can_wait(const uint8_t *data, size_t size);
-/* Whether the client has said that it reads its certificate anew for each connection. */
+/* Whether the client has said that it will find a renewed certificate for its next connection. */
 bool tls_client_rereads(const struct tls *tls);

@@ -212,6 +212,11 @@ void leader_follow(struct connection *connection, const char *address) {
         client_release(connection);
 }
 
+void client_reconnect(struct raftkv_client *client) {
+    if (client->current)
+        client_release(client->current);
+}
+
 void client_change_node(struct raftkv_client *client) {
     if (client->current)
         client_leave(client->current);

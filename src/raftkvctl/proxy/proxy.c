@@ -37,6 +37,7 @@ struct proxy {
 
     struct raftkv_pending *check; /* the request to confirm the leader, or NULL */
     bool check_has_failed;
+    bool is_overdue; /* the certificate's renewal */
 
     /* The member in use. */
     uint64_t member; /* client_status.connection */
@@ -181,6 +182,17 @@ static void review(struct proxy *proxy) {
 
 /* ---- the member ---- */
 
+/* Returns whether the certificate has become overdue for renewal, or has ceased to be. */
+static bool review_certificate(struct proxy *proxy) {
+    if (client_certificate_is_overdue(proxy->options.client) == proxy->is_overdue)
+        return false;
+    proxy->is_overdue = !proxy->is_overdue;
+    if (proxy->is_overdue)
+        proxy_complain(proxy, "The certificate has not been renewed, and expires soon or has "
+                              "expired. Check the unit raftkv-renew@ of its directory.");
+    return true;
+}
+
 /* Moves to the library's node, if that has changed. While the library has none, the connections
  * stay, because their member may only be busy. */
 static void follow_library(struct proxy *proxy) {
@@ -199,6 +211,7 @@ static void follow_library(struct proxy *proxy) {
     proxy->verdict = MEMBER_UNTESTED;
     free(proxy->address);
     proxy->address = xstrdup(status.address);
+    review_certificate(proxy);
     review(proxy);
 }
 
@@ -235,6 +248,10 @@ static void tick(struct proxy *proxy) {
     proxy->tick_at = loop_now() + TICK_MS;
     login_refresh(proxy->options.login, client);
     route_export_members(client);
+    /* A member learns only from a new connection whether the certificate is overdue, and warns of
+     * that for as long as the connection lasts. */
+    if (review_certificate(proxy))
+        client_reconnect(client);
     if (proxy->verdict == MEMBER_DECLINES) {
         client_change_node(client);
         proxy->verdict = MEMBER_UNTESTED;

@@ -14,7 +14,6 @@ from lib.certificates import client_context
 from lib.client import Client
 from lib.clocks import DAY, Clock
 from lib.cluster import run
-from lib.console import Console
 from lib.ctl import ctl
 from lib.faults import needs_preload, start_on_hanging_disk
 from lib.scraping import fetch, listen, metrics_of, parse, scrape, wait_until_ready
@@ -114,17 +113,8 @@ def test_a_connection_whose_certificate_expires_soon_is_named_to_users_and_scrap
         found = re.findall(r"(?m)^raftkv_client_certificate_expiry\w+(.*) (.*)", fetch(port, "/metrics")[1])
         return {labels: round((float(value) - time.time()) / DAY) for labels, value in found}
 
-    def library_program():
-        files = secured.cluster.directory / "library"
-        secured.authority.sign_renewable(files, "alice", "clientAuth", -38 * DAY, DAY)
-        return Console(used.client_address, RAFTKV_TLS=files)
-
     wait_until_ready(port)
-    with (
-        library_program() as program,
-        connect("web", -17, 3), connect("shop", -38, 2), connect("shop", -19, 1) as stranger,
-    ):  # fmt: skip
-        program.put("key")  # it stays connected, but would read a renewed certificate
+    with connect("web", -17, 3), connect("shop", -38, 2), connect("shop", -19, 1) as stranger:
         [warning] = wait_until("it warns", lambda: warnings("health"))
         assert warning.startswith(f"user shop at 127.0.0.1 is connected to {used.name} with")
         assert "a certificate that expires at" in warning
