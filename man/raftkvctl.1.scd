@@ -940,7 +940,7 @@ missing, refuse an empty _PREFIX_, and work only over TCP.
 	command, it prints _ETCD\_ENDPOINTS=URL_, and serves until SIGTERM or SIGINT, also through an outage of the cluster.
 
 	*--listen*=_ADDRESS_
-		A loopback address such as _127.0.0.1:2379_, or the path of a Unix socket, which must contain a slash. Port 0 selects a
+		A loopback address such as _127.0.0.1:23790_, or the path of a Unix socket, which must contain a slash. Port 0 selects a
 		free port, and is the default with _COMMAND_. The socket has mode 0600, and whoever may write to it is served. A port needs
 		AF\_NETLINK and the kernel's module tcp\_diag, which tell who owns a connection.
 
@@ -948,8 +948,9 @@ missing, refuse an empty _PREFIX_, and work only over TCP.
 		Use the certificate and _client.conf_ that *join --directory*= has written. Root first becomes the owner of _DIR_. The
 		proxy exits with status 1 if _DIR_ is replaced or gets a new owner. This cannot be used with _COMMAND_.
 
-	_raftkv-proxy@DIR.service_ runs the proxy for _DIR_, escaped with *systemd-escape --path*. It listens on 127.0.0.1:2379,
-	unless a drop-in sets _Environment=LISTEN=ADDRESS_. An upgrade of the package restarts it.
+	_raftkv-proxy@DIR.service_ runs the proxy for _DIR_, escaped with *systemd-escape --path*. It listens on 127.0.0.1:23790,
+	unless a drop-in sets _Environment=LISTEN=ADDRESS_. If the address is in use, the proxy exits with status 2, and the unit stays
+	failed. An upgrade of the package restarts a proxy that is running.
 
 ## Leases
 

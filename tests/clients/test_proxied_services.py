@@ -96,8 +96,8 @@ def test_a_program_connects_directly_with_the_settings_of_the_guide(site, direct
 
 
 def test_a_client_that_reads_the_member_list_stays_with_the_proxy(site):
-    status = site.type("web", "etcdctl --endpoints=http://127.0.0.1:2379 endpoint status --cluster")
-    assert [line.partition(",")[0] for line in status.splitlines()] == ["http://127.0.0.1:2379"] * 3
+    status = site.type("web", "etcdctl --endpoints=http://127.0.0.1:23790 endpoint status --cluster")
+    assert [line.partition(",")[0] for line in status.splitlines()] == ["http://127.0.0.1:23790"] * 3
 
 
 class Services:

@@ -258,7 +258,7 @@ const struct command commands[] = {
      "exits with the command's status. raftkv-proxy@.service runs it as a service.",
      OPTIONS(OPTION_LISTEN, OPTION_PROXY_DIRECTORY), 0, INT_MAX, run_proxy, GROUP_KEYS,
      .examples = "raftkvctl proxy -- etcdctl get app/colour\n"
-                 "raftkvctl proxy --listen=127.0.0.1:2379",
+                 "raftkvctl proxy --listen=127.0.0.1:23790",
      .flags = COMMAND_ANY_MEMBER | COMMAND_KEEPS_RUNNING | COMMAND_NEEDS_TCP,
      .refused = OPTIONS(OPTION_BUS, OPTION_NODE, OPTIONS_LOGIN), .ignored = OPTIONS(OPTION_OUTPUT),
      .variant = {OPTION_PROXY_DIRECTORY, COMMAND_LOCAL}},

@@ -20,10 +20,16 @@ static int new_socket(int family) {
     return socket(family, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0);
 }
 
+/* An address in use counts as a wrong argument, so that the unit does not restart. It would
+ * otherwise take the address as soon as its holder, such as another proxy, restarts. */
 static int cannot_listen(const char *address, int error, struct failure *failure) {
-    return failure_set(failure, ERROR_UNAVAILABLE, "Cannot listen on %.200s: %s.%s", address,
-                       strerror(error),
-                       error == EADDRINUSE ? " Choose another address with --listen=." : "");
+    if (error == EADDRINUSE)
+        return failure_set(failure, ERROR_INVALID_ARGUMENT,
+                           "Cannot listen on %.200s, which is in use. Choose another address with "
+                           "--listen=, or for raftkv-proxy@.service with Environment=LISTEN=.",
+                           address);
+    return failure_set(failure, ERROR_UNAVAILABLE, "Cannot listen on %.200s: %s.", address,
+                       strerror(error));
 }
 
 /* Whether the path is a socket that a process has left behind. */
@@ -72,7 +78,7 @@ static int open_tcp(struct proxy_endpoint *endpoint, const char *given, struct f
     if (r < 0 || !host_is_numeric(host) || !resolve_literal(host, &found) ||
         !socket_address_is_loopback(address))
         return failure_set(failure, ERROR_INVALID_ARGUMENT,
-                           "--listen= takes a loopback address such as 127.0.0.1:2379, or a path "
+                           "--listen= takes a loopback address such as 127.0.0.1:23790, or a path "
                            "with a slash, but not \"%.100s\". The proxy serves only this machine.",
                            given);
     r = socket_owner_probe();

@@ -10,8 +10,8 @@ struct proxy_endpoint {
 };
 
 /* Listens at `address`: a path with a slash, or HOST:PORT with a loopback host. Port 0 selects a
- * free port. Returns 0, ERROR_INVALID_ARGUMENT for a wrong address, or ERROR_UNAVAILABLE. Call
- * proxy_endpoint_close() after an error too. */
+ * free port. Returns 0, ERROR_INVALID_ARGUMENT for an address that is wrong or in use, or
+ * ERROR_UNAVAILABLE. Call proxy_endpoint_close() after an error too. */
 [[nodiscard]] int proxy_endpoint_open(struct proxy_endpoint *endpoint, const char *address,
                                       struct failure *failure);
 /* Returns a non-blocking socket, or a negative errno. If the connection's owner is not trusted, it

@@ -13,6 +13,7 @@ from pathlib import Path
 
 import pytest
 
+from documents import REPOSITORY
 from lib.certificates import Authority
 from lib.cluster import RAFTKVCTL, free_port, run
 from lib.faults import needs_preload, restart_with_fault
@@ -107,7 +108,7 @@ def test_a_command_does_not_start_without_a_cluster(directory):
         ([], "needs --listen="),
         (["true"], 'put "--" before the command'),
         *(([f"--listen={host}:2379"], "only this machine") for host in NOT_LOOPBACK),
-        (["--listen=http://127.0.0.1:2379"], "such as 127.0.0.1:2379"),
+        (["--listen=http://127.0.0.1:2379"], "such as 127.0.0.1:23790"),
         (["--listen=/" + "a" * 107], "at most 107 bytes"),
         (["--listen=127.0.0.1:0", "--user=alice"], "--user cannot be used"),
         (["--listen=127.0.0.1:0", "--bus=system", "--node=nodeA"], "--bus cannot be used"),
@@ -117,6 +118,15 @@ def test_a_command_does_not_start_without_a_cluster(directory):
 def test_wrong_usage_is_refused(words, said):
     result = run(RAFTKVCTL, "proxy", *words, variables={"RAFTKV_ENDPOINTS": f"127.0.0.1:{free_port()}"})
     assert result.returncode == USAGE and said in result.stderr, result.stderr
+
+
+def test_an_address_in_use_keeps_the_unit_from_restarting(cluster):
+    """A proxy that kept trying would take the port as soon as its holder restarts."""
+    with socket.create_server(("127.0.0.1", 0)) as taken:
+        result = run(RAFTKVCTL, endpoints(cluster), "proxy", f"--listen=127.0.0.1:{taken.getsockname()[1]}")
+    assert "in use" in result.stderr and "LISTEN=" in result.stderr
+    unit = (REPOSITORY / "systemd/raftkv-proxy@.service.in").read_text()
+    assert f"\nRestartPreventExitStatus={result.returncode}\n" in unit
 
 
 def test_a_socket_is_private_and_replaces_only_a_stale_one(cluster, directory):
