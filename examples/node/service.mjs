@@ -20,7 +20,9 @@ async function followFlags() {
     const watcher = await client.watch().prefix('app/flags/').create();
     let isStale = true, failure, wake = () => {};
     const notice = () => { isStale = true; wake(); };
-    watcher.on('data', notice).on('connected', notice).on('error', error => { failure = error; wake(); });
+    for (const event of ['put', 'delete', 'connected'])
+        watcher.on(event, notice);
+    watcher.on('error', error => { failure = error; wake(); });
     try {
         while (!failure) {
             if (!isStale) {
