@@ -1,5 +1,6 @@
 """Runs the parts of "scripts/test long", which tests/long.ini lists. Each prepares what it needs."""
 
+import importlib
 import os
 import sys
 from collections.abc import Callable
@@ -21,21 +22,22 @@ def prepare_other_systems(run: Run) -> None:
     other_systems.prepare(build("build-long"))
 
 
-def fetch_kubelet(run: Run) -> None:
+def fetch_for_host(module: str, run: Run) -> None:
+    """`module` is the file in tests/system that describes the host."""
     sys.path.insert(0, str(REPOSITORY / "tests/system"))
     import isolation
-    import kubelet_host
 
     if not isolation.why_not():
-        kubelet_host.fetch()
+        importlib.import_module(module).fetch()
 
 
 PREPARATIONS: dict[str, Callable[[Run], object]] = {
     "clients": lambda run: suites.fetch_clients(),
     "etcdutl": lambda run: newer_etcdutl.fetch(),
-    "kubelet": fetch_kubelet,
+    "kubelet": partial(fetch_for_host, "kubelet_host"),
     "other-systems": prepare_other_systems,
     "releases": suites.build_releases,
+    "services": partial(fetch_for_host, "service_host"),
 }
 
 

@@ -12,7 +12,7 @@ from advice import check_advice
 from documents import STATUS_ON_TERMINAL, blocks, document, entering, form, section
 
 from application import AS_SHOP, SHOP, Load
-from hosts import Host, wait_until
+from hosts import Failed, Host, wait_until
 from roots import pristine_root, suites
 
 LIFETIME = 20  # seconds; half of that must be enough for a renewal, even on a busy machine
@@ -51,6 +51,13 @@ assert int(post("lease/keepalive", ID=lease)["result"]["TTL"]) == 30
 assert post("kv/range", key=key)["kvs"][0]["value"] == value
 post("lease/revoke", ID=lease)
 print(expires)
+"""
+PROXY = "raftkv-proxy@etc-shop-raftkv.service"
+# Sets app/proxied to "yes".
+PUT = """
+import sys, urllib.request
+body = b'{"key": "YXBwL3Byb3hpZWQ=", "value": "eWVz"}'
+print(urllib.request.urlopen(f"{sys.argv[1]}/v3/kv/put", body).read())
 """
 
 
@@ -144,6 +151,24 @@ def set_up_the_cluster(site):
         assert "requires TLS" in plain.output
 
 
+def start_the_proxy(site):
+    """Returns a function that writes through the proxy, as the given account."""
+    text = section("docs/guide/programs.md#through-the-proxy", "## Start the proxy")
+    site.web.run(*re.search("systemctl enable .*", text)[0].split())
+    url = re.search("Environment=ETCD_ENDPOINTS=(.*)", text)[1]
+    return lambda user: site.web.run("python3", "-c", PUT, url, user=user)
+
+
+def check_the_proxy(site, put):
+    wait_until("a write through the proxy succeeds", lambda: put("www-data"))
+    assert site.hosts["db-1"].run("raftkvctl", "get", "app/proxied") == "yes\n"
+    with pytest.raises(Failed):
+        put("nobody")
+    wait_until("it logs the refusal", lambda: "Refused a program" in site.web.journal(f"--unit={PROXY}"))
+    assert site.web.show(PROXY, "NRestarts") == "0"
+    site.web.run("systemctl", "disable", "--now", PROXY)
+
+
 def refuse_bad_tokens(site):
     def refusal(token):
         return site.web.fails("raftkvctl", "join", "-", input=token).output
@@ -177,12 +202,14 @@ def test_the_guide_leads_to_a_cluster_that_outlives_its_certificates_and_its_fir
     set_up_the_cluster(site)
     site.follow_page("install.md#add-an-application-or-a-person")
     assert "may not read" in site.web.fails(*AS_SHOP, "get", "greeting", user="www-data").output
+    put = start_the_proxy(site)
 
     with Load(site.web) as load:
         expiries = [site.patroni(name) for name in ("db-1", "db-2", "db-3")] + [site.shop_expires()]
         refuse_bad_tokens(site)
         wait_until("all first certificates have expired", lambda: time.time() > max(expiries) + 1)
         assert site.hosts["db-1"].run("raftkvctl", "whoami").split()[3] == "admin"
+        check_the_proxy(site, put)
         site.hosts["db-1"].power_off()
         lost, written = time.time(), load.written
         wait_until("writes go on", lambda: load.written > written + 1 or load.failures)
