@@ -9,7 +9,7 @@ from lib.clocks import Clock
 from lib.cluster import RAFTKVCTL, run
 from lib.documented import raftkvd
 from lib.tokens import fast_password
-from lib.waiting import wait_until
+from lib.waiting import PATIENT, wait_until
 
 PASSWORD = fast_password(1)
 INVALID_TOKEN = (16, "etcdserver: invalid auth token")
@@ -112,11 +112,11 @@ def test_an_expired_token_only_renews_leases(make_node, connect, transport, dire
 @pytest.mark.parametrize("shares_leases", ["no", "yes"])
 def test_an_expired_token_renews_no_lease_of_another_user(make_cluster, connect, directory, shares_leases):
     """The follower knows of the expiry, and the leader knows the owners."""
-    cluster = make_cluster(2, settings=[f"EtcdAccessRules={shares_leases}"])
-    node, clock = cluster.followers()[0], Clock(directory / "clock")
-    node.stop()
+    cluster = make_cluster(1, settings=[f"EtcdAccessRules={shares_leases}", *PATIENT])
+    node, clock = cluster.make_node(), Clock(directory / "clock")
     node.start(**clock.variables)
-    cluster.leader()
+    cluster.add(node)
+    assert cluster.followers() == [node]
     for name in "web", "other":
         connect(node).call("UserAdd", name=name, password=PASSWORD)
     ownerless = connect(node).call("LeaseGrant", TTL=600).ID
