@@ -927,10 +927,10 @@ missing, refuse an empty _PREFIX_, and work only over TCP.
 	with a password, and the members need release 0.14.0 or later.
 
 	The proxy chooses its member as *libraftkv*(3) does, and learns the addresses of new members. It leaves a member that hangs, has
-	no leader or cannot serve watches, and closes the connections to it; for a member that hangs, that takes up to 2 s. If that member
-	is the leader and a program waits for it, the proxy moves as soon as there is a new leader. The programs then reconnect. Each new
-	connection uses the current certificate and CAs. It waits for a member for at most *--timeout*=, and is then closed. In etcd's
-	member list, every member has the proxy's URL.
+	no leader, cannot serve watches or accepts no new connection, and closes the connections to it. For a member that hangs, that takes up
+	to 2 s. If that member is the leader and a program waits for it, the proxy moves as soon as there is a new leader. A member that only
+	accepts no new connection is left after about 5 s. The programs then reconnect. Each new connection uses the current certificate and
+	CAs. It waits for a member for at most *--timeout*=, and is then closed. In etcd's member list, every member has the proxy's URL.
 
 	Only root and the proxy's own account can connect. Up to 4,096 connections are served, or fewer if the hard limit of open files
 	is below 8,320; further ones wait. A connection takes at most about 150 KiB of memory, however slowly its program reads.

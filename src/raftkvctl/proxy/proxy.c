@@ -22,6 +22,10 @@ enum {
     /* The time that a program has to close its side. Closing first, with unread input, would reset
      * the connection, and could destroy the last response. */
     LINGER_MS = 2000,
+    /* A member is left if it answers in this many ticks, but accepts none of the waiting
+     * connections. That takes 4 s, or on a slow line more than twice the round trips of a
+     * handshake. */
+    UNSERVED_TICKS_MAX = 8,
     EVENTS_MAX = 64,
 };
 
@@ -43,8 +47,10 @@ struct proxy {
     uint64_t member; /* client_status.connection */
     char *address;
     uint64_t confirmed_at; /* when it last confirmed a leader */
+    bool has_confirmed;    /* since the last tick */
     enum { MEMBER_UNTESTED, MEMBER_ACCEPTS, MEMBER_DECLINES } verdict;
-    struct relay *probe; /* tests it before a program needs it; may be NULL */
+    unsigned unserved_ticks; /* see UNSERVED_TICKS_MAX */
+    struct relay *probe;     /* tests it before a program needs it; may be NULL */
 
     struct failure trouble;
     struct complaints complaints;
@@ -130,6 +136,7 @@ static void accept_program(struct proxy *proxy) {
 
 static void note_accepted(struct proxy *proxy, struct relay *relay) {
     relay->deadline = LOOP_NEVER;
+    proxy->unserved_ticks = 0;
     if (relay == proxy->probe)
         end_relay(proxy, relay);
     if (proxy->verdict != MEMBER_UNTESTED)
@@ -153,6 +160,7 @@ static void step(struct proxy *proxy, struct relay_side *side, uint32_t events) 
         break;
     case RELAY_DECLINED:
         proxy->verdict = MEMBER_DECLINES;
+        proxy->unserved_ticks = 0;
         [[fallthrough]];
     case RELAY_FAILED:
         note_trouble(proxy, proxy->address, &failure);
@@ -208,11 +216,33 @@ static void follow_library(struct proxy *proxy) {
             relay_hang_up(relay);
     }
     proxy->member = status.connection;
+    proxy->unserved_ticks = 0;
     proxy->verdict = MEMBER_UNTESTED;
     free(proxy->address);
     proxy->address = xstrdup(status.address);
     review_certificate(proxy);
     review(proxy);
+}
+
+static bool has_waiting_relay(const struct proxy *proxy) {
+    LIST_EACH (struct relay, relay, &proxy->relays, link)
+        if (relay->state != RELAY_OPEN)
+            return true;
+    return false;
+}
+
+/* The library's connection can outlast the member's ability to take new ones. */
+static void review_admission(struct proxy *proxy) {
+    if (!proxy->has_confirmed)
+        return;
+    proxy->has_confirmed = false;
+    proxy->unserved_ticks = has_waiting_relay(proxy) ? proxy->unserved_ticks + 1 : 0;
+    if (proxy->unserved_ticks < UNSERVED_TICKS_MAX)
+        return;
+    proxy_complain(proxy, "%s: This member answers, but accepts no new connection.",
+                   proxy->address);
+    proxy->verdict = MEMBER_DECLINES;
+    proxy->unserved_ticks = 0;
 }
 
 static void take_check(void *data, Response **, const struct failure *failure) {
@@ -225,6 +255,7 @@ static void take_check(void *data, Response **, const struct failure *failure) {
         note_trouble(proxy, "No member confirms a leader", failure);
     else
         proxy->confirmed_at = loop_now();
+    proxy->has_confirmed = !failure;
 }
 
 static void check_member(struct proxy *proxy) {
@@ -252,6 +283,7 @@ static void tick(struct proxy *proxy) {
      * that for as long as the connection lasts. */
     if (review_certificate(proxy))
         client_reconnect(client);
+    review_admission(proxy);
     if (proxy->verdict == MEMBER_DECLINES) {
         client_change_node(client);
         proxy->verdict = MEMBER_UNTESTED;

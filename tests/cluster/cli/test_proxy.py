@@ -1,5 +1,6 @@
 """raftkvctl proxy. tests/clients/test_proxied_services.py runs real clients through it."""
 
+import math
 import os
 import re
 import resource
@@ -20,6 +21,7 @@ from lib.faults import needs_preload, restart_with_fault
 from lib.http_clients import Http2, field, framed, read_to_end
 from lib.local_proxy import LocalProxy, encoded
 from lib.locks import Program, endpoints
+from lib.proxy import Proxy
 from lib.releases import build_release
 from lib.secured import reload
 from lib.waiting import PATIENT, SANITIZED, wait_until
@@ -286,6 +288,22 @@ def test_a_member_that_cannot_serve_watches_is_left(make_cluster, directory):
                 assert next(again.watch("key", proxy.put("key", "seen"))) == b"seen"
         finally:
             switch.unlink()
+
+
+@pytest.mark.parametrize("fault", ["silent", "refusing"])
+def test_a_member_that_answers_but_takes_no_new_connection_is_left(cluster, directory, fault):
+    """As behind a firewall that passes only established connections, or at the limit of connections."""
+    with Proxy(cluster.nodes[0].client_port) as line:
+        with LocalProxy(directory, f"--endpoints={line.address}", "--timeout=1h") as proxy:
+            proxy.put("key")
+            if fault == "silent":
+                line.swallows = math.inf
+            else:
+                line.target = free_port()
+            with proxy.connect() as gateway:
+                gateway.request("GET", "/version")
+                wait_until("it moves", lambda: proxy.member() != line.address)
+            proxy.put("key")
 
 
 def test_an_old_member_is_named_and_passed_over(secured, directory):
