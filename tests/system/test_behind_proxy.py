@@ -135,7 +135,9 @@ class Site:
             self.add_member()
 
     def ask(self, *words):
-        return json.loads(self.members[-1].run("raftkvctl", "--output=json", "--timeout=60", *words))
+        """Repeats the command, because a write may end with an unknown outcome when the leader freezes."""
+        command = "raftkvctl", "--output=json", *words
+        return json.loads(wait_until(f"{words} succeeds", lambda: self.members[-1].run(*command)))
 
     def keys(self, prefix):
         items = self.ask("list", prefix)["items"]
@@ -154,7 +156,7 @@ class Site:
         self.members.append(host)
 
     def wait_until_healthy(self):
-        wait_until("the cluster is healthy", lambda: self.ask("health", "--strict"))
+        self.ask("health", "--strict")
 
     def check(self, event):
         each(lambda application: application.check(event), self.applications)
