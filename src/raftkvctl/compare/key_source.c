@@ -21,6 +21,7 @@ static struct arguments arguments_for_reading(const struct arguments *own) {
                               .flags = COMMAND_ANY_MEMBER,
                               .cluster = own->source_cluster,
                               .timeout_ms = own->timeout_ms,
+                              .no_ask_password = own->no_ask_password,
                               .positional = own->positional,
                               .positional_count = own->positional_count,
                               .prefix = own->prefix,

@@ -143,6 +143,10 @@ def test_a_password_prompt_names_the_cluster(home):
     for words in ["--cluster=private", "whoami"], ["--cluster=staging", "import", "--source-cluster=private"]:
         with Terminal("env", f"HOME={home.path}", RAFTKVCTL, *words, controlling=True) as terminal:
             terminal.wait_for("Password of bob in cluster private: ")
+    words = "--cluster=staging", "--no-ask-password", "import", "--source-cluster=private"
+    with Terminal("env", f"HOME={home.path}", RAFTKVCTL, *words, controlling=True) as terminal:
+        terminal.wait_for("No key was written")
+        assert "Password of" not in terminal.read()
 
 
 def test_the_library_reads_the_variable_unless_the_program_has_chosen(home):
