@@ -209,6 +209,11 @@ static void tracker_deinit(struct tracker *tracker) {
     free(tracker->saved);
 }
 
+static void tracker_reconnect(struct tracker *tracker) {
+    transport_free(tracker->transport);
+    tracker->transport = route_connect(&tracker->route, 0);
+}
+
 static void tracker_reload(struct tracker *tracker) {
     struct route *route = &tracker->route;
     _cleanup_free_ char *saved =
@@ -222,8 +227,7 @@ static void tracker_reload(struct tracker *tracker) {
     route->endpoints = xstrdup(saved);
     free(tracker->saved);
     tracker->saved = TAKE(saved);
-    transport_free(tracker->transport);
-    tracker->transport = route_connect(route, 0);
+    tracker_reconnect(tracker);
 }
 
 /* Updates the saved endpoints and the route with the cluster's current members. */
@@ -274,9 +278,9 @@ static unsigned note_setback(struct setbacks *setbacks, bool was_refused,
     return seconds;
 }
 
-/* Returns the seconds until the next step. */
+/* Returns the seconds until the next step. Sets *has_renewed after a renewal. */
 static unsigned follow_step(const struct invocation *invocation, const char *directory,
-                            struct setbacks *setbacks) {
+                            struct setbacks *setbacks, bool *has_renewed) {
     _cleanup_(certificate_free) X509 *certificate = NULL;
     int64_t now = time(NULL), due;
     struct failure failure;
@@ -296,6 +300,7 @@ static unsigned follow_step(const struct invocation *invocation, const char *dir
     service_log(LOG_INFO, MESSAGE_CERTIFICATE_RENEWED, "Renewed the certificate until %s.",
                 certificate_time(certificate_seconds(X509_get0_notAfter(certificate))).text);
     *setbacks = (struct setbacks){0};
+    *has_renewed = true;
     return certificate_renewal_due(certificate, time(NULL)) > now ? 1 : STILL_DUE_PAUSE_S;
 }
 
@@ -308,15 +313,18 @@ static const char *follow(const struct invocation *invocation, struct tracker *t
     uint64_t step_at = 0;
 
     while (!(change = owned_directory_find_change(place))) {
+        bool has_renewed = false;
         unsigned seconds;
 
         new_authority_take_local(directory);
         track_members(tracker);
         if (transport_left(step_at) == 0) {
-            seconds = follow_step(invocation, directory, &setbacks);
+            seconds = follow_step(invocation, directory, &setbacks, &has_renewed);
             step_at = transport_now() + (uint64_t)seconds * 1000;
         }
         renewal_follow_rotation(invocation, tracker->transport);
+        if (has_renewed) /* a node may warn of the connection with the old certificate */
+            tracker_reconnect(tracker);
         seconds = (unsigned)howmany(transport_left(step_at), 1000);
         sleep(MIN(seconds, MEMBERS_INTERVAL_S));
     }

@@ -86,6 +86,23 @@ def following(files, nodes, status=None):
     assert_no_complaint(log.read_text())
 
 
+def test_a_late_renewal_ends_the_warning_of_the_old_certificate(secured):
+    [node] = start(secured, 1)
+    shop = add_user(secured, "shop", start=-2 * DAY, end=3600)
+    enable_access_control(node)
+
+    def expiring():
+        with node.client() as client:
+            return client.status().self.expiring_clients
+
+    with Client(node.client_port, tls=client_context(shop)) as client:
+        client.status()
+        wait_until("the old certificate is named", expiring)
+    with following(shop, [node]) as log:
+        wait_until("it is renewed", lambda: "Renewed" in log.read_text())
+        wait_until("the warning ends", lambda: not expiring())
+
+
 def test_short_certificates_are_renewed_under_load_and_after_the_loss_of_the_first_node(secured):
     lifetime = 10 if SANITIZED else 6
     first, *others = nodes = start(secured, 3, f"CertificateLifetimeSec={lifetime}")
