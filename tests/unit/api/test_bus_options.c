@@ -375,6 +375,12 @@ static void all_that_tcp_asks_can_be_asked(void **state) {
     }
 }
 
+/* An entry of AccessResponse.revocations has only `serial` and `revoked`. */
+static void trim_revocation(Raftkv__V1__UserCertificate *entry) {
+    entry->invitation = entry->issued = 0;
+    entry->host[0] = entry->address[0] = '\0';
+}
+
 static void all_that_tcp_answers_is_answered(void **state) {
     struct fixture *f = *state;
 
@@ -390,6 +396,8 @@ static void all_that_tcp_answers_is_answered(void **state) {
         response = (Raftkv__V1__Response *)filled(&raftkv__v1__response__descriptor, m->body);
         read = xmalloc(sizeof *read);
         keep_only_those_of(m, request);
+        if (m->body == RAFTKV__V1__REQUEST__BODY_ACCESS)
+            trim_revocation(response->access->revocations[0]);
         fake.response = response;
         assert_true(mapping_append_request(message, m, request) >= 0);
         reply = call_message(f, f->client, message);
