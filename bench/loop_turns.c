@@ -14,12 +14,12 @@
 constexpr long long TURN_MIN_NS = 100'000;
 
 static int file = -1;
-static typeof(epoll_wait) *wait_really;
+static typeof(epoll_pwait) *wait_really;
 static thread_local bool is_main;
 
 [[gnu::constructor]] static void start(void) {
     const char *path = getenv("LOOP_TURNS");
-    void *symbol = dlsym(RTLD_NEXT, "epoll_wait");
+    void *symbol = dlsym(RTLD_NEXT, "epoll_pwait");
 
     memcpy(&wait_really, &symbol, sizeof wait_really);
     file = path ? open(path, O_WRONLY | O_CREAT | O_APPEND | O_CLOEXEC, 0600) : -1;
@@ -33,13 +33,18 @@ static void end_turn(void) {
 
     clock_gettime(CLOCK_THREAD_CPUTIME_ID, &time);
     now = time.tv_sec * 1'000'000'000LL + time.tv_nsec;
-    if (now - began >= TURN_MIN_NS)
+    if (began > 0 && now - began >= TURN_MIN_NS)
         dprintf(file, "%lld\n", now - began);
     began = now;
 }
 
-int epoll_wait(int epfd, struct epoll_event *events, int maxevents, int timeout) {
+int epoll_pwait(int epfd, struct epoll_event *events, int maxevents, int timeout,
+                const sigset_t *ss) {
     if (is_main)
         end_turn();
-    return wait_really(epfd, events, maxevents, timeout);
+    return wait_really(epfd, events, maxevents, timeout, ss);
+}
+
+int epoll_wait(int epfd, struct epoll_event *events, int maxevents, int timeout) {
+    return epoll_pwait(epfd, events, maxevents, timeout, NULL);
 }

@@ -4,7 +4,7 @@ executable('floor', 'floor.c')
 # For the scenario slow-disk of compare; not installed.
 shared_module('slow-disk', 'slow_disk.c', name_prefix: '')
 
-# For the scenario crowd of compare; not installed.
+# For the scenario crowd of compare, and for tests; not installed.
 shared_module('loop-turns', 'loop_turns.c', name_prefix: '')
 
 # For the scenarios slow-syncs and slow-leader of compare; not installed.

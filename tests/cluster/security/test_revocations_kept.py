@@ -4,7 +4,6 @@ import json
 import random
 import shutil
 import signal
-import sys
 import time
 
 import pytest
@@ -180,9 +179,8 @@ def start_measured(network):
     [member] = form_cluster(network, 1)
     stop(member)
     record, usual = member.directory / "turns", member.variables
-    record.write_bytes(bytes(8))
     if not SANITIZED:
-        preload = str(BUILD / "tests/lib/programs/loop-turns.so")
+        preload = str(BUILD / "bench/loop-turns.so")
         member.variables = usual | {"LD_PRELOAD": preload, "LOOP_TURNS": str(record)}
     member.launch(member.name)
     member.variables = usual
@@ -191,12 +189,11 @@ def start_measured(network):
 
 def assert_spares_the_loop(member, action):
     """Limits CPU time, which does not include the time that other processes take."""
-    with (member.directory / "turns").open("r+b", buffering=0) as record:
-        record.write(bytes(8))
-        action()
-        member.ok("barrier")  # so that the action's last turn has ended
-        record.seek(0)
-        milliseconds = int.from_bytes(record.read(), sys.byteorder) / 1e6
+    record = member.directory / "turns"
+    record.write_text("")
+    action()
+    member.ok("barrier")  # so that the action's last turn has ended
+    milliseconds = max(map(int, record.read_text().split()), default=0) / 1e6
     print(f"The longest turn took {milliseconds:.0f} ms.")
     assert 0 < milliseconds < 100 or SANITIZED
 

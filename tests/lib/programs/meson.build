@@ -78,9 +78,6 @@ shared_module('held-signatures', 'held_signatures.c', name_prefix: '', dependenc
 # For lib/machines.py.
 shared_module('lost-answers', 'lost_answers.c', name_prefix: '', dependencies: openssl, c_args: '-fno-sanitize=all')
 
-# For test_revocations_kept.py.
-shared_module('loop-turns', 'loop_turns.c', name_prefix: '', c_args: '-fno-sanitize=all')
-
 # For test_outages.py.
 executable('service-manager', 'service_manager.c', dependencies: libsystemd)
 
