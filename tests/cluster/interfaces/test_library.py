@@ -14,10 +14,11 @@ from lib.documented import raftkvd
 from lib.fake_node import FakeNode
 from lib.protocol import raftkv
 from lib.proxy import Proxy
-from lib.waiting import SANITIZED, wait_until
+from lib.waiting import PATIENT, SANITIZED, wait_until
 
 USER = BUILD / "tests/lib/programs/library-user"
 HOLDER = BUILD / "tests/lib/programs/library-holder"
+PACED_CLOCK = BUILD / "tests/lib/programs/paced-clock.so"
 LEADER = BUILD / "examples/c/leader"
 
 MakeFake = Callable[[str], FakeNode]
@@ -372,15 +373,18 @@ def test_locks_do_not_slow_down_the_loop(cluster: Cluster) -> None:
 
 
 @pytest.mark.skipif(SANITIZED or not shutil.which("strace"), reason="needs strace alone")
-def test_a_blocking_call_only_sends_waits_and_receives(cluster: Cluster) -> None:
-    # Do not count clock_gettime(), which is a system call on machines whose vDSO lacks it.
-    strace = ("strace", "--trace=!clock_gettime")
-    result = run(*strace, HOLDER, cluster.leader().client_address, "many-calls")
-    assert result.returncode == 0, result.stderr
-    sends = [i for i, line in enumerate(result.stderr.splitlines()) if line.startswith("sendmsg(")]
-    # The library's timers add system calls to a few of the calls, the more the slower the machine is.
-    counts = sorted(later - earlier for earlier, later in zip(sends, sends[1:]))
-    assert len(counts) >= 300 and counts[len(counts) // 2] == 3, counts
+def test_a_blocking_call_only_sends_waits_and_receives(make_cluster: Callable[..., Cluster]) -> None:
+    address = make_cluster(3, PATIENT).leader().client_address
+
+    def system_calls(scenario: str) -> int:
+        # Do not count clock_gettime(), which is a system call on machines whose vDSO lacks it. With the real
+        # clock, the library's timers would add more system calls the slower the machine is.
+        strace = ("strace", "--trace=!clock_gettime", f"--env=LD_PRELOAD={PACED_CLOCK}")
+        result = run(*strace, HOLDER, address, scenario)
+        assert result.returncode == 0 and "LD_PRELOAD" not in result.stderr, result.stderr
+        return len(result.stderr.splitlines())
+
+    assert system_calls("many-calls") - system_calls("one-call") < 3.5 * 300
 
 
 def test_callbacks_may_free_anything(cluster: Cluster) -> None:

@@ -334,8 +334,9 @@ int main(int argc, char **argv) {
         {"child-frees", child_frees},       {"child-takes-over", child_takes_over},
         {"callbacks-free", callbacks_free}, {"slow-watches", slow_watches},
         {"slow-mirror", slow_mirror},       {"lost-in-backlog", lost_in_backlog},
-        {"many-locks", many_locks},         {"many-calls", many_calls},
-        {"child-copies", child_copies},     {"value-changes", value_changes},
+        {"many-locks", many_locks},         {"one-call", one_call},
+        {"many-calls", many_calls},         {"child-copies", child_copies},
+        {"value-changes", value_changes},
     };
     size_t i = 0;
 

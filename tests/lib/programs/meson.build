@@ -62,6 +62,9 @@ executable(
 # For test_wrong_clocks.py and others. Programs without sanitizers, such as strace, load it too.
 shared_module('wrong-clock', 'wrong_clock.c', name_prefix: '', c_args: '-fno-sanitize=all')
 
+# For test_library.py.
+shared_module('paced-clock', 'paced_clock.c', name_prefix: '')
+
 # For test_http.py and test_rpc.py.
 shared_module('queue-option', 'queue_option.c', name_prefix: '')
 executable(
