@@ -33,6 +33,11 @@ static int keep_directory(struct pull *pull) {
 
     if (pull_target_examine(&pull->target, &files, &failure) != 0)
         return fail_local(pull->invocation, "%s", failure.message);
+    if (!tree_listing_digests_equal(files.digest, pull->target.installed_digest))
+        return fail_local(pull->invocation,
+                          "%s no longer holds the files that were pulled, the node's keys are "
+                          "older, and no leader answers. To take the older keys, empty it.",
+                          pull->target.path);
     notice("The node's keys are older than the files, and no leader answers; keeping the files.");
     pull_report_update(
         &pull->report,

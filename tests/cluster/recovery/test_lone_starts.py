@@ -59,6 +59,21 @@ def test_a_stale_pull_keeps_later_files(make_cluster, directory, latest):
         site.wait_for({"file": "last"})
 
 
+def test_a_stale_pull_does_not_report_altered_files_as_pulled(make_cluster, directory):
+    cluster = make_cluster()
+    site, behind = Site(cluster, directory), cluster.followers()[0]
+    site.push({"one": "first", "two": "first"})
+    cluster.wait_until_all_are_equal()
+    behind.stop()
+    site.push({"one": "second", "two": "second"})
+    site.pull()
+    start_alone(cluster, behind)
+
+    (site.target / "two").unlink()
+    refused = site.pull("--stale", "--timeout=3", status=1)
+    assert "no longer holds the files" in refused.stderr and site.files() == {"one": "second"}
+
+
 def test_a_stale_pull_follows_a_new_cluster_with_lower_revisions(make_cluster, directory):
     old, new = Site(make_cluster(1), directory), Site(make_cluster(1), directory)
     old.cluster.put_each(old.cluster.leader(), [(b"other", b"")] * 50)
