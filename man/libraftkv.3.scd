@@ -103,8 +103,12 @@ TLS handshake.
 A client leaves a silent leader sooner. If a request is unanswered for 0.1 s, and the node then sends nothing for another 0.1 s, the
 client asks a second node who leads. Two round trips are added to both times. It moves only when that node confirms a new leader. So
 within one site, a client that is waiting for the leader goes on within 0.15 s of the followers' clients, plus the time to log in with a
-password. If the question turns out to be needless, the client does not repeat it for 10 s. The longer times above apply to a client that
-has only watches, and to a leader that is cut off from the other members but still answers its clients.
+password. A write without a session that the old leader has not answered fails 0.75 s after the move, as described above. If the question
+turns out to be needless, the client does not repeat it for 10 s.
+
+The longer times above apply to a client that has only watches, and to a leader that is cut off from the other members but still answers
+its clients. They also apply if the client's list of members is out of date: if its node has become the leader since, or if the list is
+more than 5 s old and the election is already over. A client that follows the members renews that list with its requests, once a second.
 
 Requests and watches move only after such a failure, or when their connection closes. So a client on a slow line stays there, even
 if another node is faster. Its locks do not depend on that line: a renewal that is a sixth of the TTL late is repeated over a second
