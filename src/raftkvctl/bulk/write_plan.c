@@ -223,7 +223,8 @@ static int add_step(struct planner *planner, const Raftkv__V1__KeyValue *old,
                     const Raftkv__V1__KeyValue *current) {
     const ProtobufCBinaryData *key = old ? &old->key : &current->key;
     struct plan_step step = {.item = {.key = {key->data, key->len}, .deletes = !old}};
-    bool is_left_alone = planner->plan->keeps_leased && current && current->lease > 0;
+    const bool is_left_alone =
+        planner->plan->keeps_leased && current && (current->lease > 0 || (old && old->lease > 0));
     bool usable;
 
     if (current && planner->plan->invocation->arguments->only_deleted &&

@@ -121,6 +121,16 @@ def test_a_promotion_leaves_the_keys_of_running_programs_alone(target, staging):
     assert "app/staging" not in state(target)
 
 
+def test_a_promotion_never_makes_a_permanent_key_expire(target, staging):
+    target("put", "app/flag", "permanent")
+    staging("put", "app/flag", "for a test", "--ttl=1h")
+    for ttl in [], ["--ttl=1h"]:
+        result = target("revert", "app/flag", "--source-cluster=staging", "--yes", *ttl, status=INCOMPLETE)
+        assert "--ttl" not in result.stderr
+        item = target.json("get", "app/flag")
+        assert item["value"] == "permanent" and "lease" not in item
+
+
 def test_the_other_cluster_can_be_read_at_the_revision_that_was_reviewed(target, staging):
     shown = target("diff", "app/new", "--source-cluster=staging", status=DIFFERS)
     assert "--- app/new\tstaging, revision" in shown.stdout
