@@ -151,7 +151,7 @@ _raftkvctl() {
         await | cancel) offer=(-W "$(__raftkvctl_listed operations)") ;;
         'invitation revoke') offer=(-W "$(__raftkvctl_listed invitation list)") ;;
         'certificate list') offer=(-W "$(__raftkvctl_listed user list)") ;;
-        archive | backup | check | import | 'backup-etcd '* | 'certificate '*) offer=(-f) ;;
+        archive | backup | bug-report | check | import | 'backup-etcd '* | 'certificate '*) offer=(-f) ;;
         'backup '* | 'lock '* | 'elect '* | proxy | 'proxy '* | 'pull '*' '*) compopt -o default ;; # a command follows "--"
         push | 'pull '*) offer=(-d) ;;
         *' '*) ;;

@@ -124,7 +124,15 @@ def test_the_options_on_the_line_select_the_cluster(shell, node, make_cluster):
         client.put(b"apple", b"")
     bus = [f"--bus={other.bus.address}", f"--node={other.name}"]
     for route in ["--endpoints", other.client_address], bus:
-        shell.completes(f"{shlex.join(route)} -o json get ap\t", *route, "-o", "json", "get", "apple")
+        options = *route, "-o", "json"
+        for words in (*options, "get"), ("get", *options):
+            shell.completes(f"{shlex.join(words)} ap\t", *words, "apple")
+
+
+def test_global_options_may_follow_the_command(shell):
+    shell.completes("role --timeout=5 rem\t", "role", "--timeout=5", "remove")
+    shell.completes("get --no-pager --ra\t", "get", "--no-pager", "--raw")
+    shell.completes("bug-report --no-pager ./bi\tx", "bug-report", "--no-pager", "./bin/x")
 
 
 def test_completion_neither_prompts_nor_waits(shell, directory):
