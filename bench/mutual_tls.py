@@ -100,7 +100,8 @@ class Crowd:
         return 1e6 * self.event_seconds() / int(self.side.options.objects)
 
     def wait_of_get(self) -> float:
-        api, waits = EtcdApi(self.side.etcd_endpoints[0], self.side.user_certificates), []
+        api = EtcdApi(self.side.etcd_endpoints[0], self.side.user_certificates)
+        waits: list[float] = []
         api.revision()
         alone = self.event_seconds()
         with ThreadPoolExecutor(1) as pool:
