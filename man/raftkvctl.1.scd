@@ -862,8 +862,8 @@ missing, refuse an empty _PREFIX_, and work only over TCP.
 
 	*--stale*
 		Start with the keys that the node has, even without a leader, as for *get*. If they are older than the files in
-		_DIRECTORY_, *pull* reads through the leader instead. If there is none within *--timeout*=, it keeps the files, and succeeds
-		unless they have been altered since the last pull. With *--follow*, the files follow the cluster once it is back.
+		_DIRECTORY_, *pull* reads through the leader instead. If there is none within *--timeout*=, it keeps the files, and fails,
+		because nothing confirms them. With *--follow*, the files follow the cluster once it is back.
 
 	*--follow*
 		Keep running until SIGINT or SIGTERM, also through outages and a restore of the cluster. Changes are combined until

@@ -22,38 +22,15 @@ enum { ABSENT_MIN_MS = 2000, ABSENT_MAX_MS = 20000 };
 
 /* ---- once ---- */
 
-static bool is_outage(const struct raftkv_failure *cause) {
-    return cause->code == RAFTKV_ERROR_NO_LEADER || cause->code == RAFTKV_ERROR_TIMEOUT ||
-           cause->code == RAFTKV_ERROR_UNAVAILABLE;
-}
-
-static int keep_directory(struct pull *pull) {
-    _cleanup_(tree_listing_deinit) struct tree_listing files = {0};
-    struct failure failure = {0};
-
-    if (pull_target_examine(&pull->target, &files, &failure) != 0)
-        return fail_local(pull->invocation, "%s", failure.message);
-    if (!tree_listing_digests_equal(files.digest, pull->target.installed_digest))
-        return fail_local(pull->invocation,
-                          "%s no longer holds the files that were pulled, the node's keys are "
-                          "older, and no leader answers. To take the older keys, empty it.",
-                          pull->target.path);
-    notice("The node's keys are older than the files, and no leader answers; keeping the files.");
-    pull_report_update(
-        &pull->report,
-        &(struct pull_update){.revision = pull->target.revision, .files = files.count}, NULL);
-    return 0;
-}
-
 static int read_and_update(struct pull *pull) {
     const struct raftkv_failure *cause = pull_read_keys(pull);
     struct failure failure = {0};
     int r;
 
     if (pull->is_outdated) {
+        notice(
+            "The node's keys are older than the files; keeping the files until a leader answers.");
         cause = pull_read_keys(pull);
-        if (cause && is_outage(cause))
-            return keep_directory(pull);
     }
     if (!cause)
         return pull_update_directory(pull);

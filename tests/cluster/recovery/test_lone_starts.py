@@ -1,12 +1,12 @@
 """Stale reads from a member that starts alone, and a pull that has seen more than it has."""
 
-import json
-
 import pytest
 
 from lib.client import Refused
 from lib.pulling import Site
 from lib.waiting import PATIENT, wait_until
+
+NO_LEADER = 15
 
 
 def start_alone(cluster, node):
@@ -43,11 +43,11 @@ def test_a_stale_pull_keeps_later_files(make_cluster, directory, latest):
     cluster.wait_until_all_are_equal()
     behind.stop()
     site.push({"file": latest})
-    pulled = json.loads(site.pull("--output=json").stdout)
+    site.pull()
     start_alone(cluster, behind)
 
-    kept = site.pull("--stale", "--timeout=5", "--output=json")
-    assert json.loads(kept.stdout) == {**pulled, "changed": False} and "keeping the files" in kept.stderr
+    kept = site.pull("--stale", "--timeout=5", status=NO_LEADER)
+    assert "keeping the files" in kept.stderr and site.files() == {"file": latest}
     with site.following("--stale", "--timeout=1") as follower:
         follower.wait_for("Cannot read the keys")
         assert follower.state["READY"] == "1" and site.files() == {"file": latest}
@@ -57,21 +57,6 @@ def test_a_stale_pull_keeps_later_files(make_cluster, directory, latest):
         cluster.leader()
         site.push({"file": "last"})
         site.wait_for({"file": "last"})
-
-
-def test_a_stale_pull_does_not_report_altered_files_as_pulled(make_cluster, directory):
-    cluster = make_cluster()
-    site, behind = Site(cluster, directory), cluster.followers()[0]
-    site.push({"one": "first", "two": "first"})
-    cluster.wait_until_all_are_equal()
-    behind.stop()
-    site.push({"one": "second", "two": "second"})
-    site.pull()
-    start_alone(cluster, behind)
-
-    (site.target / "two").unlink()
-    refused = site.pull("--stale", "--timeout=3", status=1)
-    assert "no longer holds the files" in refused.stderr and site.files() == {"one": "second"}
 
 
 def test_a_stale_pull_follows_a_new_cluster_with_lower_revisions(make_cluster, directory):
