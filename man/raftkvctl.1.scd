@@ -1555,7 +1555,7 @@ These commands work only over TCP, except *elect --show*. Names form no hierarch
 		Without *--authority*=, the command refuses an option or a variable that selects another cluster than this machine's.
 
 		The command also updates the CA's certificate revocation list (CRL), _ca.crl_. If no cluster has recorded the revocation, the
-		exit status is 7: copy that file to each node, and reload the nodes; see _guide/certificates.md#when-a-crl-is-needed_.
+		exit status is 7: copy that file to each node, and reload the nodes; see _reference/revocation.md#when-a-crl-is-needed_.
 
 	*revoke* *invitation* _ID_
 		Revoke only the certificate that one machine of a user has got with this invitation.

@@ -86,7 +86,7 @@ def test_a_later_member_is_recovered_beside_an_image_with_other_members(network,
     restored.launch(restored.name)
     wait_until("it has met the later member", lambda: "other-cluster" in restored.alarms().values())
 
-    advice = section("docs/guide/disk-images.md#copies-in-detail", "## Images with other members")
+    advice = section("docs/reference/copies.md", "## Images with other members")
     assert "Stop the restored members" in advice
     stop(restored)
     set_up(restored, "join", recover(later)[restored.name])

@@ -355,7 +355,7 @@ def test_the_documented_revocation_of_a_node_reaches_every_member(network):
         write(first.directory / f"{member.name}.pid", member.nodes[member.name].pid)
         (first.directory / member.name).symlink_to(member.etc)
     remote = 'set -e; scp() { cp "$1" "${2/:?etc?raftkv}"; }; ssh() { kill -HUP "$(cat "$1.pid")"; }; '
-    [block] = blocks(section("docs/guide/certificates.md#revocation", "## When a CRL is needed"), "console")
+    [block] = blocks(section("docs/reference/revocation.md", "## When a CRL is needed"), "console")
     for _, command, _ in commands(block):
         shell(first, remote + command)
     for endpoint in ONE, TWO, THREE:

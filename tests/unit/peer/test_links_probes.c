@@ -217,7 +217,7 @@ static int tear_down(void **state) {
 
 /* Avoids combining a full listen backlog with a proxy that has a short connect timeout. Such a
  * proxy closes every dial to a member whose backlog is full, just as if the member were lost.
- * docs/guide/disk-images.md#copies-in-detail names this limit. */
+ * docs/reference/copies.md#members-behind-proxies names this limit. */
 static void avoid_impatient_proxy_with_full_backlog(void) {
     if (fake_network.proxies != PROXIES_NONE &&
         fake_network.proxy_connect_timeout < HELLO_TIMEOUT_MS)
