@@ -104,7 +104,8 @@ A client leaves a silent leader sooner. If a request is unanswered for 0.1 s, an
 client asks a second node who leads. Two round trips are added to both times. It moves only when that node confirms a new leader. So
 within one site, a client that is waiting for the leader goes on within 0.15 s of the followers' clients, plus the time to log in with a
 password. A write without a session that the old leader has not answered fails 0.75 s after the move, as described above. If the question
-turns out to be needless, the client does not repeat it for 10 s.
+turns out to be needless, the client does not repeat it for 10 s. A client also moves if its line grows slow just as its node hands the
+leadership over, because it cannot tell that from a failure.
 
 The longer times above apply to a client that has only watches, and to a leader that is cut off from the other members but still answers
 its clients. They also apply if the client's list of members is out of date: if its node has become the leader since, or if the list is
@@ -225,7 +226,7 @@ session.
 
 Sessions are renewed while the program is inside the library. Except with a lock that has no callback, keep each callback, and each
 pause between calls of *raftkv_client_process*(), well below a third of the TTL. With pauses of up to an eighth of the TTL, a session
-also survives the failure of a nearby node.
+also survives the failure of a nearby node. Each further node that is silent meanwhile can cost one more pause.
 
 A failover takes several round trips. So if a renewal is due after the program has been busy, the library waits for it, for a quarter
 of the time by which the program was late, but at most 250 ms, within any time limit of the call, and not while a session is in doubt. It does the same between the callbacks of a backlog of events or

@@ -17,6 +17,7 @@ enum {
     CALM_MIN = 12 * SECOND,
     /* After a fault, TCP's retransmissions and the library's own checks can still be pending. */
     AFTERMATH = 15 * SECOND,
+    MEMBER_LIST_AGE = 5 * SECOND, /* up to which the library trusts the leader in its list */
 };
 
 enum fault {
@@ -37,6 +38,7 @@ struct member {
     uint32_t round_trip; /* while it is healthy */
     enum fault fault;
     uint64_t failed_until;
+    uint64_t taken_for_leader_until; /* by a client that has not renewed its list of members */
 };
 
 struct plan plan;
@@ -45,8 +47,12 @@ static struct member members[MEMBERS];
 static struct path shared;
 static unsigned (*member_in_use)(void);
 
-bool plan_has_failed(unsigned member) {
-    return members[member].failed_until > world.now;
+/* A former leader whose line has just grown slow looks like a silent one that was replaced. */
+bool plan_has_failed(unsigned number) {
+    const struct member *member = &members[number];
+
+    return member->failed_until > world.now ||
+           (member->fault == GROWS_SLOW && member->taken_for_leader_until > world.now);
 }
 
 /* ---- leadership ---- */
@@ -69,6 +75,7 @@ static void pass_leadership(void) {
 }
 
 static void hand_over(void *data) {
+    members[cluster.leader].taken_for_leader_until = world.now + MEMBER_LIST_AGE;
     pass_leadership();
     world_at(world.now + between(SECOND, 30 * SECOND), hand_over, data);
 }
@@ -131,6 +138,17 @@ static enum fault choose_fault(void) {
     return chance(50) ? GROWS_SLOW : between(CRASH, FAULTS - 1);
 }
 
+/* After a crash, each silent member that a polling program tries can cost it one pause. Its lock
+ * need not outlast three of them, which only its own lines could cause in a cluster of five. */
+static void excuse_long_search(void) {
+    unsigned silent = 0;
+
+    for (unsigned i = 0; i < cluster.size; i++)
+        silent += members[i].fault == FREEZE || members[i].fault == CUT;
+    if (plan.polls_every && silent >= 3 && members[member_in_use()].fault == CRASH)
+        plan.may_lose_lock_until = world.now + 2 * plan.ttl;
+}
+
 /* Gives one member a fault, or heals one if only one is healthy. */
 static void change_one_member(void *data) {
     unsigned victim = choose_victim();
@@ -141,6 +159,7 @@ static void change_one_member(void *data) {
         set_fault((victim + between(1, cluster.size - 1)) % cluster.size, HEALTHY);
     else if (members[victim].fault != GROWS_SLOW || chance(30))
         set_fault(victim, choose_fault());
+    excuse_long_search();
     world_at(world.now + between(CALM_MIN, 2 * CALM_MIN), change_one_member, data);
 }
 

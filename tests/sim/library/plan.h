@@ -40,14 +40,15 @@ struct plan {
     /* It only holds the lock, and calls raftkv_client_process() once after each pause of this
      * length. 0: it waits for the library's events. */
     uint32_t polls_every;
-    bool has_short_session; /* which those pauses often put in doubt */
-    bool pauses;            /* the program is busy for seconds, outside the library */
-    bool has_own_loop;      /* it polls the client's descriptor */
-    uint32_t interval;      /* the longest time between its requests */
-    size_t large_size;      /* the size of its large values */
-    bool keeps_lock;        /* the lock must stay held */
-    uint32_t read_time;     /* the longest time that a read may take; 0: the request's timeout */
-    uint64_t gaps_end;      /* reads that start earlier may take longer */
+    bool has_short_session;       /* which those pauses often put in doubt */
+    bool pauses;                  /* the program is busy for seconds, outside the library */
+    bool has_own_loop;            /* it polls the client's descriptor */
+    uint32_t interval;            /* the longest time between its requests */
+    size_t large_size;            /* the size of its large values */
+    bool keeps_lock;              /* the lock must stay held */
+    uint64_t may_lose_lock_until; /* despite keeps_lock */
+    uint32_t read_time; /* the longest time that a read may take; 0: the request's timeout */
+    uint64_t gaps_end;  /* reads that start earlier may take longer */
     /* When a member last crashed while another had no leader. A client that goes there first needs
      * a second failover. */
     uint64_t detour_at;

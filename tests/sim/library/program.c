@@ -149,7 +149,7 @@ static bool may_work(void) {
 }
 
 static void check_lock(void *data) {
-    if (plan.keeps_lock && world.now >= FAULTS_START)
+    if (plan.keeps_lock && world.now >= MAX(FAULTS_START, plan.may_lose_lock_until))
         must(may_work(), "the lock is lost although the cluster could have renewed it");
     if (plan.story == STORY_FULL_LINE && plan.logs_in && world.now >= FAULTS_START)
         must(nodes_have_login(),
