@@ -66,6 +66,14 @@ static void ask(struct connection *connection, uint64_t now) {
     connection_flush(connection);
 }
 
+/* Whether the node seems to have a leader again, so that the search for a better one could end. */
+static bool has_recovered(const struct connection *connection) {
+    const struct raftkv_client *client = connection->client;
+
+    return client->seeks_leader && client->current == connection &&
+           connection->served_at > connection->checked_at;
+}
+
 void connection_check(struct connection *connection, uint64_t now) {
     const struct raftkv_pending *oldest;
     uint64_t due, allowance = line_allowance(&connection->line);
@@ -75,7 +83,7 @@ void connection_check(struct connection *connection, uint64_t now) {
     oldest = calls_first(&connection->sent);
     if (!oldest && connection->blocked)
         oldest = calls_first(&connection->output);
-    if (connection->check_due)
+    if (connection->check_due || has_recovered(connection))
         due = now;
     else if (oldest)
         due = MAX(oldest->sent_at, connection->checked_at) + ANSWER_MS + allowance;
