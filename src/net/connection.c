@@ -22,6 +22,7 @@ enum {
      * it gets the whole scratch buffer: a frame that two reads divide must be copied. */
     CLIENT_READ_SIZE = 64 * 1024,
     HURRIED_SIZE_MAX = 16 * 1024,
+    WRITERS_WAIT_FROM = 4 * 1024 * 1024, /* unsent bytes of all connections */
     SLICE_SIZE = 60 * 1024, /* of the queue in one write; encrypted, it still fits in 64 KiB */
 };
 
@@ -280,8 +281,9 @@ void connection_touch(struct connection *c) {
         network_at_turn_end(c->network, &c->task);
 }
 
-void connection_hurry(struct connection *c) {
-    if (!c->closing && connection_pending(c) + c->owner_output <= HURRIED_SIZE_MAX)
+void connection_hurry(struct connection *c, bool is_writer) {
+    if (!c->closing && connection_pending(c) + c->owner_output <= HURRIED_SIZE_MAX &&
+        (!is_writer || network_unsent(c->network) < WRITERS_WAIT_FROM))
         network_hurry(c->network, &c->task);
     else
         connection_touch(c);

@@ -139,8 +139,9 @@ void connection_set_owner_output(struct connection *connection, size_t size);
 /* Has events->turn() called, and the output written, at the end of this turn. */
 void connection_touch(struct connection *connection);
 /* The same after a reply was added. Unless much output waits, it overtakes connections that have only
- * events or large responses to send. */
-void connection_hurry(struct connection *connection);
+ * events or large responses to send. A writer does so only while the network has little to send,
+ * because it could otherwise cause events faster than they leave. */
+void connection_hurry(struct connection *connection, bool is_writer);
 /* In events->turn(): what it has added is all, so it is not called again for that. */
 void connection_end_turns(struct connection *connection);
 /* Bytes that were not taken by the kernel yet. */

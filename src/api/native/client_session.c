@@ -125,13 +125,17 @@ static void reject_at_once(struct client_session *session, enum error_code code,
     client_session_close(session);
 }
 
+static bool may_write(const struct client_request *request) {
+    const struct request_kind *kind = request_kind(request->body);
+
+    return kind && (kind->flags & REQUEST_WRITES);
+}
+
 static bool has_write_in_flight(const struct client_session *session) {
     const struct client_request *request;
 
     LIST_FOREACH(request, &session->requests, entry) {
-        const struct request_kind *kind = request_kind(request->body);
-
-        if (kind && (kind->flags & REQUEST_WRITES))
+        if (may_write(request))
             return true;
     }
     return false;
@@ -370,7 +374,7 @@ static void on_reply(void *data, const Raftkv__V1__Response *response) {
             client_session_turn_away(&session->slot);
         else
             send_response(session, response);
-        connection_hurry(&session->connection);
+        connection_hurry(&session->connection, may_write(request));
         backpressure_enforce(&all->port.backpressure);
         if (session->guest && !session->ended)
             dismiss_guest(session);

@@ -105,6 +105,11 @@ void rpc_set_expendable(struct rpc_call *call, bool is_expendable) {
         http_set_expendable(call->stream, is_expendable);
 }
 
+void rpc_note_write(struct rpc_call *call) {
+    if (call->stream)
+        http_note_write(call->stream);
+}
+
 void rpc_pause(struct rpc_call *call) {
     call->paused = true;
 }

@@ -153,6 +153,8 @@ void *rpc_connection_data(const struct rpc_call *call);
  * are also held back while the client does not read its responses. */
 void rpc_pause(struct rpc_call *call);
 void rpc_resume(struct rpc_call *call);
+/* Call it if the request changes keys; see http_note_write(). */
+void rpc_note_write(struct rpc_call *call);
 /* An expendable call is cancelled when its connection needs room for new ones. */
 void rpc_set_expendable(struct rpc_call *call, bool is_expendable);
 

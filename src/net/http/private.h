@@ -83,6 +83,7 @@ struct http_stream {
     uint64_t timeout_at, request_due; /* 0: none */
     bool dispatched, is_page, request_done, paused, woken;
     bool begun, ended;
+    bool writes;      /* see http_note_write() */
     bool has_replied; /* to its latest input; further output is not urgent */
     bool failed;      /* the request or the response was aborted */
     /* The stream was in flight when its connection began to drain, and is allowed to complete. */

@@ -46,7 +46,7 @@ static void detach(struct http_stream *stream) {
 static void mark_ended(struct http_stream *stream) {
     detach(stream);
     stream->ended = true;
-    connection_hurry(&stream->client->connection);
+    connection_hurry(&stream->client->connection, stream->writes);
 }
 
 static void begin(struct http_stream *stream, unsigned status, const struct http_field *fields,
@@ -61,11 +61,15 @@ void http_begin(struct http_stream *stream, unsigned status, const struct http_f
     begin(stream, status, fields, HTTP_LENGTH_UNKNOWN);
 }
 
+void http_note_write(struct http_stream *stream) {
+    stream->writes = true;
+}
+
 static void send_appended(struct http_stream *stream) {
     if (stream->has_replied)
         connection_touch(&stream->client->connection);
     else
-        connection_hurry(&stream->client->connection);
+        connection_hurry(&stream->client->connection, stream->writes);
     stream->has_replied = true;
 }
 

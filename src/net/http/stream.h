@@ -110,6 +110,9 @@ size_t http_unsent(const struct http_stream *stream);
 void http_end(struct http_stream *stream, const struct http_field *trailers);
 /* Ends the response so that the client sees that it is incomplete. */
 void http_abort(struct http_stream *stream);
+/* The request changes keys, so its response need not overtake the events; see connection_hurry().
+ */
+void http_note_write(struct http_stream *stream);
 /* An expendable stream of HTTP/2 is aborted when its connection needs room for new ones. */
 void http_set_expendable(struct http_stream *stream, bool is_expendable);
 

@@ -221,6 +221,25 @@ static void only_a_small_first_response_is_hurried(void **) {
     begin_call();
     assert_true(is_hurried(100));
     assert_false(is_hurried(100));
+    rpc_finish(test.call);
+    while (exchange())
+        continue;
+}
+
+static void a_writer_is_not_hurried_past_a_backlog(void **) {
+    struct network *network = test.http.connection.network;
+
+    for (size_t backlog = 0; backlog <= 8'000'000; backlog += 8'000'000) {
+        for (int writes = 0; writes < 2; writes++) {
+            begin_call();
+            if (writes)
+                rpc_note_write(test.call);
+            network->buffered += backlog;
+            assert_int_equal(is_hurried(100), !writes || backlog == 0);
+            network->buffered -= backlog;
+            finish_call();
+        }
+    }
 }
 
 int main(void) {
@@ -230,6 +249,7 @@ int main(void) {
         cmocka_unit_test(a_queue_of_many_pieces_is_freed_while_it_is_sent),
         cmocka_unit_test(large_shared_fields_are_not_copied_and_are_released_once_sent),
         cmocka_unit_test(only_a_small_first_response_is_hurried),
+        cmocka_unit_test(a_writer_is_not_hurried_past_a_backlog),
     };
 
     return cmocka_run_group_tests_name("rpc_pieces", tests, setup, NULL);

@@ -341,6 +341,8 @@ static void submit(struct etcd_call *call, Raftkv__V1__Request *request, struct 
         request->timeout_ms = ETCD_TIMEOUT_MS;
     call->done = done;
     call->pending_writes = request_writes(request);
+    if (call->pending_writes)
+        rpc_note_write(call->rpc);
     call->pending_needs_leader = request_needs_leader(request);
     pending = service_handle_for(call->etcd->service, request, &caller);
     if (!pending) /* `done` has run, and the call may be gone */
