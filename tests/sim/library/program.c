@@ -82,6 +82,11 @@ static bool may_return(void) {
     return plan.logs_in && world.now < program.moved_at + SLOW_LOGIN_TIME;
 }
 
+/* If the confirmation of a leader times out during a pause, the search for a node goes on. */
+static bool may_still_search(void) {
+    return plan.polls_every || (plan.pauses && world.now < program.moved_at + SECOND);
+}
+
 static void follow_home(void) {
     unsigned member = member_in_use();
 
@@ -89,8 +94,7 @@ static void follow_home(void) {
         program.home_failed_at = world.now;
     if (member == program.home)
         return;
-    /* If the confirmation of a leader times out during a pause, the search for a node goes on. */
-    if (plan_has_failed(program.home) || !program.has_held || plan.polls_every || may_return()) {
+    if (plan_has_failed(program.home) || !program.has_held || may_still_search() || may_return()) {
         trace("the client moves to member %u", member);
         program.moved_at = world.now;
         program.home = member;
